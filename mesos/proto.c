@@ -35,6 +35,17 @@ void proto_pack(const void *message, struct buf *out)
     buf_commit(out, written);
 }
 
+void *proto_copy(const void *message)
+{
+    struct buf bytes = { 0 };
+    proto_pack(message, &bytes);
+    void *copy =
+        protobuf_c_message_unpack(((const ProtobufCMessage *)message)->descriptor, NULL, bytes.len, bytes.data);
+    assert(copy != NULL);
+    buf_release(&bytes);
+    return copy;
+}
+
 void *proto_new(const ProtobufCMessageDescriptor *d, struct arena *a)
 {
     void *m = arena_alloc_unset(a, d->sizeof_message);

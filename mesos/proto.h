@@ -13,6 +13,8 @@
 void *proto_unpack(const ProtobufCMessageDescriptor *d, const void *body, size_t n, struct arena *a);
 /* Appends the encoded message. */
 void proto_pack(const void *message, struct buf *out);
+/* A copy that owns all of its parts. The caller frees it with protobuf_c_message_free_unpacked(). */
+void *proto_copy(const void *message);
 /* Allocates and initialises an empty message. */
 void *proto_new(const ProtobufCMessageDescriptor *d, struct arena *a);
 

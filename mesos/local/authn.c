@@ -7,11 +7,11 @@
 #include "core/base/textfile.h"
 #include "core/json/file.h"
 #include "mesos/authentication.pb-c.h"
+#include "mesos/cram_md5.h"
+#include "mesos/proto.h"
 
 #include <assert.h>
 #include <cjson/cJSON.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <stdlib.h>
 #include <utlist.h>
 
@@ -146,20 +146,16 @@ int authn_load(struct authn *a, struct str text, struct buf *err_text)
 
 const char *authn_check(const struct authn *a, struct str answer, struct str challenge)
 {
-    const char *blank = answer.n ? memchr(answer.p, ' ', answer.n) : NULL;
-    if (!blank) return NULL;
-    struct str principal = { answer.p, (uint32_t)(blank - answer.p) };
-    struct str digest = { blank + 1, answer.n - principal.n - 1 };
-    for (const struct credential *c = a->credentials; c; c = c->next) {
-        if (!str_eq(principal, str_c(c->principal))) continue;
-        unsigned char md[EVP_MAX_MD_SIZE];
-        unsigned n = 0;
-        char hex[2 * EVP_MAX_MD_SIZE + 1];
-        HMAC(EVP_md5(), c->secret, (int)strlen(c->secret), (const unsigned char *)challenge.p, challenge.n, md, &n);
-        for (unsigned i = 0; i < n; i++) snprintf(hex + 2 * i, 3, "%02x", md[i]);
-        return str_eq(digest, str_c(hex)) ? c->principal : NULL;
-    }
-    return NULL;
+    struct str digest = answer, principal = str_cut(&digest, ' ');
+    const struct credential *c = a->credentials;
+    while (c && !str_eq(principal, str_c(c->principal))) c = c->next;
+    if (!c) return NULL;
+
+    struct buf expected = { 0 };
+    cram_md5_answer(principal, str_c(c->secret), challenge.p, challenge.n, &expected);
+    bool is_right = str_eq(answer, str_c(buf_cstr(&expected)));
+    buf_release(&expected);
+    return is_right ? c->principal : NULL;
 }
 
 /* ---------------- sessions ---------------- */
@@ -167,9 +163,8 @@ const char *authn_check(const struct authn *a, struct str answer, struct str cha
 static void say(struct lp_process *p, const struct upid *to, const char *name, const ProtobufCMessage *msg)
 {
     struct buf b = { 0 };
-    size_t n = protobuf_c_message_get_packed_size(msg);
-    protobuf_c_message_pack(msg, buf_reserve(&b, n));
-    lp_send(p, to, name, b.data, n);
+    proto_pack(msg, &b);
+    lp_send(p, to, name, b.data, b.len);
     buf_release(&b);
 }
 
@@ -255,9 +250,8 @@ static void on_exited(struct lp_process *p, const struct upid *peer, void *arg)
     session_end(arg, NULL);
 }
 
-static void on_timeout(struct alarm *t, void *arg)
+static void on_timeout(void *arg)
 {
-    (void)t;
     session_end(arg, NULL);
 }
 

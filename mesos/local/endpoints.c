@@ -275,7 +275,11 @@ static int dispatch(struct control *c)
     for (const struct endpoint *e = is_control ? controls : endpoints; e->path; e++) {
         if (!str_eq(path, str_c(e->path))) continue;
         known = true;
-        if (str_eq(c->r->method, str_c(e->method))) return run(c, e->fn);
+        if (!str_eq(c->r->method, str_c(e->method))) continue;
+
+        int status = run(c, e->fn);
+        if (is_control && !c->out.len) buf_adds(&c->out, "{}\n");
+        return status;
     }
     return known ? endpoint_reject(c, 405, "method not allowed") : endpoint_reject(c, 404, "no such endpoint");
 }

@@ -27,7 +27,7 @@ struct control {
 
 struct endpoint {
     const char *method, *path; /* NULL after the last one of a list */
-    /* Returns the HTTP status. For 4xx, `out` contains the reason as text. */
+    /* Returns the HTTP status. For 4xx, `out` contains the reason as text. A control may leave it empty, for {}. */
     int (*fn)(struct control *c);
 };
 

@@ -39,11 +39,6 @@ static void log_line(enum log_level level, const char *line, void *arg)
     fprintf(stderr, "%s\n", line);
 }
 
-static void nothing(void *arg)
-{
-    (void)arg;
-}
-
 static void end(void *arg)
 {
     struct program *p = arg;
@@ -51,7 +46,7 @@ static void end(void *arg)
     p->ending = true;
     for (int i = 0; i < 3; i++) uv_close((uv_handle_t *)&p->signals[i], NULL);
     uv_close((uv_handle_t *)&p->delivery, NULL);
-    wire_close(&p->wire, nothing, NULL);
+    wire_close(&p->wire);
 }
 
 static void on_delivery_poll(uv_timer_t *timer)

@@ -10,6 +10,7 @@
 #include "mesos/local/endpoints.h"
 #include "mesos/local/machine.h"
 #include "mesos/local/private.h"
+#include "mesos/proto.h"
 #include "net/tls.h"
 
 #include "mesos/scheduler.pb-c.h"
@@ -43,11 +44,10 @@ static int64_t now_of(void *arg)
 static void send_message(const struct upid *to, const char *name, const ProtobufCMessage *msg, void *arg)
 {
     struct wire *w = arg;
-    size_t n = protobuf_c_message_get_packed_size(msg);
     if (!w->process) return;
     buf_reset(&w->scratch);
-    protobuf_c_message_pack(msg, buf_reserve(&w->scratch, n));
-    faults_pass(w->faults, false, to, str_c(name), (struct str){ 0 }, w->scratch.data, n, wire_now(w));
+    proto_pack(msg, &w->scratch);
+    faults_pass(w->faults, false, to, str_c(name), (struct str){ 0 }, w->scratch.data, w->scratch.len, wire_now(w));
 }
 
 static void link_peer(const struct upid *peer, void *arg)
@@ -79,10 +79,9 @@ static struct str call_type(struct wire *w, struct str name, const void *body, s
     if (!faults_list(w->faults, &rules) || !str_eq(name, STR("mesos.scheduler.Call"))) return (struct str){ 0 };
     Mesos__Scheduler__Call *c = mesos__scheduler__call__unpack(NULL, n, body);
     if (!c) return (struct str){ 0 };
-    const ProtobufCEnumValue *v =
-        protobuf_c_enum_descriptor_get_value(&mesos__scheduler__call__type__descriptor, (int)c->type);
+    struct str type = proto_enum_name(&mesos__scheduler__call__type__descriptor, (int)c->type);
     mesos__scheduler__call__free_unpacked(c, NULL);
-    return v ? str_c(v->name) : (struct str){ 0 };
+    return type;
 }
 
 static void record_call(struct wire *w, struct str name, const void *body, size_t n)
@@ -360,7 +359,7 @@ static void start_handles(struct wire *w)
     uv_prepare_init(w->loop, &w->prepare);
     w->timer.data = w->restart.data = w->prepare.data = w;
     w->api = agent_api_new(w->loop, w->runner, w->guard);
-    w->open_handles = 4;
+    w->open_handles = w->runner ? 5 : 4;
     if (w->runner && w->options.private_file) {
         w->advisor = advisor_new(w->runner, w->m);
         w->open_handles++;
@@ -501,49 +500,37 @@ int wire_failover(struct wire *w, int64_t down_ms, int64_t agents_after_ms, int6
 
 /* ---------------- the end ---------------- */
 
-static void maybe_closed(struct wire *w)
+static void on_part_closed(void *arg)
 {
-    if (w->open_handles || w->lp || w->runner) return;
-    free_parts(w);
-    if (w->cb) w->cb(w->arg);
+    struct wire *w = arg;
+    if (--w->open_handles == 0) free_parts(w);
 }
 
 static void on_handle_closed(uv_handle_t *h)
 {
-    struct wire *w = h->data;
-    w->open_handles--;
-    maybe_closed(w);
-}
-
-static void on_port_closed(void *arg)
-{
-    struct wire *w = arg;
-    w->open_handles--;
-    maybe_closed(w);
+    on_part_closed(h->data);
 }
 
 static void on_runner_closed(void *arg)
 {
     struct wire *w = arg;
     w->runner = NULL;
-    maybe_closed(w);
+    on_part_closed(w);
 }
 
-void wire_close(struct wire *w, void (*cb)(void *arg), void *arg)
+void wire_close(struct wire *w)
 {
     assert(!w->closing);
     w->closing = true;
-    w->cb = cb;
-    w->arg = arg;
     uv_close((uv_handle_t *)&w->timer, on_handle_closed);
     uv_close((uv_handle_t *)&w->restart, on_handle_closed);
     uv_close((uv_handle_t *)&w->prepare, on_handle_closed);
     if (w->lp) {
         w->open_handles++;
-        drop_connections(w, on_port_closed);
+        drop_connections(w, on_part_closed);
     }
-    agent_api_close(w->api, on_port_closed, w);
-    if (w->advisor) advisor_close(w->advisor, on_port_closed, w);
+    agent_api_close(w->api, on_part_closed, w);
+    if (w->advisor) advisor_close(w->advisor, on_part_closed, w);
     w->advisor = NULL;
     /* This also ends the commands of its tasks. */
     master_free(w->m);

@@ -42,8 +42,6 @@ struct wire {
     FILE *calls; /* NULL: not wanted */
     int open_handles;
     bool closing;
-    void (*cb)(void *arg);
-    void *arg;
 };
 
 /* Starts to listen, with the agents of the options. `credentials` is the content of the file, or unset. `guard` must
@@ -54,7 +52,7 @@ int64_t wire_now(const struct wire *w);
 /* Ends the master and its connections a moment later, and starts a new one at the same address after down_ms. The
  * agents come back agents_after_ms later, see master_failover(). ERR_BUSY if the master is down. */
 int wire_failover(struct wire *w, int64_t down_ms, int64_t agents_after_ms, int64_t agents_spread_ms);
-/* Kills all tasks, closes all handles, and then calls cb. */
-void wire_close(struct wire *w, void (*cb)(void *arg), void *arg);
+/* Kills all tasks, and closes all handles. */
+void wire_close(struct wire *w);
 
 #endif

@@ -47,13 +47,11 @@ char **environment_new(const struct task *t, const Mesos__TaskInfo *info, const 
     words_set_variable(&e, "MESOS_SLAVE_ID", task_agent_id(t));
     words_set_variable(&e, "MESOS_SLAVE_PID", agent);
     words_set_variable(&e, "MESOS_AGENT_ENDPOINT", strchr(agent, '@') + 1);
-    words_set_variable(&e, "MESOS_CHECKPOINT", task_checkpoints(t) ? "1" : "0");
+    words_set_variable(&e, "MESOS_CHECKPOINT", "1");
     words_set_variable(&e, "MESOS_HTTP_COMMAND_EXECUTOR", "0");
     words_set_variable(&e, "MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD", "5secs");
-    if (task_checkpoints(t)) {
-        words_set_variable(&e, "MESOS_RECOVERY_TIMEOUT", "15mins");
-        words_set_variable(&e, "MESOS_SUBSCRIPTION_BACKOFF_MAX", "2secs");
-    }
+    words_set_variable(&e, "MESOS_RECOVERY_TIMEOUT", "15mins");
+    words_set_variable(&e, "MESOS_SUBSCRIPTION_BACKOFF_MAX", "2secs");
     set_secrets(&e, info->command->environment);
     set_all(&e, info->command->environment);
     words_set_variable(&e, "MESOS_ALLOCATION_ROLE", task_role(t));

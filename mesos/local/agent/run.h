@@ -106,9 +106,6 @@ bool run_is_killed(const struct run *run);
 /* Also while it is being stopped. */
 bool run_is_running(const struct run *run);
 
-/* The caller frees it with mesos__task_info__free_unpacked(). */
-Mesos__TaskInfo *task_info_copy(const Mesos__TaskInfo *info);
-
 const struct runner_config *runner_config(const struct runner *r);
 struct engine *runner_engine(struct runner *r);
 /* upkeep_inventory(); NULL before the start and after the end. */

@@ -3,6 +3,7 @@
 #include "core/base/text.h"
 #include "core/launch/names.h"
 #include "mesos/local/agent/sandbox/files.h"
+#include "mesos/proto.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -98,7 +99,7 @@ static Mesos__TaskInfo *reduce_info(const Mesos__TaskInfo *info)
         reduced.health_check->command->environment = NULL;
     }
 
-    Mesos__TaskInfo *copy = task_info_copy(&reduced);
+    Mesos__TaskInfo *copy = proto_copy(&reduced);
     arena_release(&a);
     return copy;
 }

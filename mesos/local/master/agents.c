@@ -6,6 +6,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
+#include "mesos/proto.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -76,11 +77,6 @@ void executor_remove(struct agent *a, struct executor *e)
 
 /* ---------------- making agents ---------------- */
 
-static void attribute_free(Mesos__Attribute *p)
-{
-    mesos__attribute__free_unpacked(p, NULL);
-}
-
 static Mesos__Attribute *attribute_new(const char *name, const char *value)
 {
     Mesos__Attribute p = MESOS__ATTRIBUTE__INIT;
@@ -97,12 +93,7 @@ static Mesos__Attribute *attribute_new(const char *name, const char *value)
         text.value = (char *)value;
         p.text = &text;
     }
-    size_t n = mesos__attribute__get_packed_size(&p);
-    uint8_t *bytes = xmalloc(n);
-    mesos__attribute__pack(&p, bytes);
-    Mesos__Attribute *own = mesos__attribute__unpack(NULL, n, bytes);
-    free(bytes);
-    return own;
+    return proto_copy(&p);
 }
 
 /* Appends the pattern, with the number instead of each "%d". */
@@ -133,7 +124,7 @@ static bool add_attributes(struct agent *a, char *text)
 
 static void agent_release(struct agent *a)
 {
-    for (uint32_t i = 0; i < a->n_attributes; i++) attribute_free(a->attributes[i]);
+    for (uint32_t i = 0; i < a->n_attributes; i++) mesos__attribute__free_unpacked(a->attributes[i], NULL);
     free(a->attributes);
     free(a->hostname);
     res_release(&a->total);
@@ -261,7 +252,7 @@ static void remove_agent(struct master *m, struct agent *a, const char *why)
         struct framework *f = t->fw;
         bool aware = f->capabilities & CAN_PARTITION;
         struct master_update u = { .task_id = t->id, .agent_id = a->id, .message = why, .with_pid = true };
-        u.unreachable_ms = gone ? -1 : a->unreachable_ms;
+        u.unreachable_ms = gone ? 0 : a->unreachable_ms;
         u.reason = MESOS__TASK_STATUS__REASON__REASON_SLAVE_REMOVED;
         u.state = aware ? MESOS__TASK_STATE__TASK_UNREACHABLE : MESOS__TASK_STATE__TASK_LOST;
         if (aware && gone) {
@@ -303,52 +294,32 @@ static void kill_tasks_of(struct master *m, struct agent *a)
     }
 }
 
-static void agent_unreachable(struct master *m, struct agent *a, const char *why)
+static void lose_agent(struct master *m, struct agent *a, enum agent_state state, const char *why)
 {
     rescind_offers(m, a);
     alarm_stop(&m->timers, &a->timer);
     if (a->state == AGENT_RECOVERED) m->n_recovered--;
-    a->state = AGENT_UNREACHABLE;
+    a->state = state;
     a->unreachable_ms = m->now_ms;
     remove_agent(m, a, why);
     tell_lost(m, a);
 }
 
-static void reregister_timeout(struct alarm *timer, void *arg)
+static void reregister_timeout(void *arg)
 {
     struct agent *a = arg;
     struct buf why = { 0 };
-    (void)timer;
     buf_addf(&why, "agent did not reregister within %gsecs after disconnecting",
              (double)a->m->config.agent_reregister_ms / 1000.0);
-    agent_unreachable(a->m, a, buf_cstr(&why));
+    lose_agent(a->m, a, AGENT_UNREACHABLE, buf_cstr(&why));
     buf_release(&why);
 }
 
 static void agent_disconnect(struct master *m, struct agent *a)
 {
-    struct task *t, *next;
-    struct buf why = { 0 };
     rescind_offers(m, a);
-    buf_addf(&why, "Agent %s disconnected", a->hostname);
     a->state = AGENT_DISCONNECTED;
     alarm_start(&m->timers, &a->timer, m->now_ms + m->config.agent_reregister_ms, reregister_timeout, a);
-    /* A framework without checkpoints loses its tasks with the connection. */
-    DL_FOREACH_SAFE(a->tasks, t, next)
-    {
-        if (!t->at_master || t->fw->checkpoint) continue;
-        struct master_update u = { .task_id = t->id,
-                                   .agent_id = a->id,
-                                   .state = MESOS__TASK_STATE__TASK_LOST,
-                                   .reason = MESOS__TASK_STATUS__REASON__REASON_SLAVE_DISCONNECTED,
-                                   .message = buf_cstr(&why),
-                                   .with_pid = true,
-                                   .unreachable_ms = -1 };
-        task_set_state(m, t, u.state);
-        if (framework_connected(t->fw)) master_update(m, t->fw, &u);
-        task_drop_master_half(m, t);
-    }
-    buf_release(&why);
 }
 
 int master_lose_agent(struct master *m, struct agent *a, enum agent_loss how, bool kill_tasks, int64_t now_ms)
@@ -361,14 +332,9 @@ int master_lose_agent(struct master *m, struct agent *a, enum agent_loss how, bo
         a->restarting = how == AGENT_LOSS_RESTART;
         agent_disconnect(m, a);
     } else if (how == AGENT_LOSS_UNREACHABLE) {
-        agent_unreachable(m, a, "health check timed out");
+        lose_agent(m, a, AGENT_UNREACHABLE, "health check timed out");
     } else {
-        rescind_offers(m, a);
-        alarm_stop(&m->timers, &a->timer);
-        if (a->state == AGENT_RECOVERED) m->n_recovered--;
-        a->state = AGENT_GONE;
-        remove_agent(m, a, "Agent has been marked gone");
-        tell_lost(m, a);
+        lose_agent(m, a, AGENT_GONE, "Agent has been marked gone");
         kill_tasks = true; /* the master orders it to shut down */
     }
     if (kill_tasks) kill_tasks_of(m, a);
@@ -412,8 +378,7 @@ static void readmit_task(struct master *m, struct task *t, const char *why)
                                .state = t->state,
                                .reason = MESOS__TASK_STATUS__REASON__REASON_SLAVE_REREGISTERED,
                                .message = why,
-                               .with_pid = true,
-                               .unreachable_ms = -1 };
+                               .with_pid = true };
     if (t->custom) u.executor_id = t->executor_id;
     master_update(m, f, &u);
 }
@@ -421,17 +386,14 @@ static void readmit_task(struct master *m, struct task *t, const char *why)
 static void reregister(struct master *m, struct agent *a, const char *why)
 {
     struct task *t, *next;
-    bool was_known = a->state == AGENT_DISCONNECTED;
     alarm_stop(&m->timers, &a->timer);
     if (a->state == AGENT_RECOVERED) m->n_recovered--;
     a->state = AGENT_REGISTERED;
     a->restarting = false;
     DL_FOREACH_SAFE(a->tasks, t, next)
     {
-        if (t->on_agent && !t->at_master && (!was_known || t->fw->checkpoint)) {
+        if (t->on_agent && !t->at_master) {
             readmit_task(m, t, why);
-        } else if (t->on_agent && !t->at_master) {
-            task_drop_agent_half(m, t);
         } else if (!t->on_agent && t->unreachable) {
             task_drop_master_half(m, t); /* the master has already reported it as lost */
         }
@@ -459,10 +421,9 @@ int master_return_agent(struct master *m, struct agent *a, bool kill_tasks, int6
     return 0;
 }
 
-static void comes_back(struct alarm *timer, void *arg)
+static void comes_back(void *arg)
 {
     struct agent *a = arg;
-    (void)timer;
     reregister(a->m, a, NULL);
 }
 

@@ -1,7 +1,6 @@
 #include "mesos/local/master/alarms.h"
 
-void alarm_start(struct timers *ts, struct alarm *a, int64_t at_ms, void (*fn)(struct alarm *alarm, void *arg),
-                 void *arg)
+void alarm_start(struct timers *ts, struct alarm *a, int64_t at_ms, void (*fn)(void *arg), void *arg)
 {
     a->fn = fn;
     a->arg = arg;
@@ -18,6 +17,6 @@ void alarms_run(struct timers *ts, int64_t now_ms, size_t max)
     struct timer *t;
     while (max-- && (t = timers_pop(ts, now_ms))) {
         struct alarm *a = (struct alarm *)t;
-        a->fn(a, a->arg);
+        a->fn(a->arg);
     }
 }

@@ -10,13 +10,12 @@
  * freed. */
 struct alarm {
     struct timer timer; /* first, so that the timer's address is the alarm's */
-    void (*fn)(struct alarm *alarm, void *arg);
+    void (*fn)(void *arg);
     void *arg;
 };
 
 /* Sets or moves the alarm: alarms_run() calls fn once, at or after at_ms. */
-void alarm_start(struct timers *ts, struct alarm *a, int64_t at_ms, void (*fn)(struct alarm *alarm, void *arg),
-                 void *arg);
+void alarm_start(struct timers *ts, struct alarm *a, int64_t at_ms, void (*fn)(void *arg), void *arg);
 void alarm_stop(struct timers *ts, struct alarm *a);
 static inline bool alarm_is_set(const struct alarm *a)
 {

@@ -19,8 +19,7 @@ static void reconcile_known(struct master *m, struct framework *f, const struct 
                                .reason = MESOS__TASK_STATUS__REASON__REASON_RECONCILIATION,
                                .message = "Reconciliation: Latest task state",
                                .health = t->health,
-                               .container_of = t->has_status ? t : NULL,
-                               .unreachable_ms = -1 };
+                               .container_of = t->has_status ? t : NULL };
     if (t->custom) u.executor_id = t->executor_id;
     master_update(m, f, &u);
 }
@@ -30,8 +29,7 @@ static void reconcile_unknown(struct master *m, struct framework *f, const char 
     const struct agent *a = agent_id ? agent_find(m, agent_id) : NULL;
     struct master_update u = { .task_id = id,
                                .agent_id = agent_id,
-                               .reason = MESOS__TASK_STATUS__REASON__REASON_RECONCILIATION,
-                               .unreachable_ms = -1 };
+                               .reason = MESOS__TASK_STATUS__REASON__REASON_RECONCILIATION };
     /* Do not answer yet: the task may be on an agent that has not come back to this master. */
     if (agent_id ? a && a->state == AGENT_RECOVERED : m->n_recovered > 0) return;
     if (a && (a->state == AGENT_REGISTERED || a->state == AGENT_DISCONNECTED)) {

@@ -86,7 +86,7 @@ static unsigned capabilities(const Mesos__FrameworkInfo *info)
     return bits;
 }
 
-/* The user and `checkpoint` keep their first values, as in Mesos (MESOS-703). */
+/* The user keeps its first value, as in Mesos (MESOS-703). */
 static void update_info(struct framework *f, const Mesos__FrameworkInfo *info)
 {
     double ms = info->has_failover_timeout ? info->failover_timeout * 1000 : 0;
@@ -99,15 +99,13 @@ static void update_info(struct framework *f, const Mesos__FrameworkInfo *info)
     f->is_suppressed = false;
 }
 
-static struct framework *framework_new(struct master *m, const char *id, const Mesos__FrameworkInfo *info,
-                                       const char *principal)
+static struct framework *framework_new(struct master *m, const char *id, const char *user, const char *principal)
 {
     struct framework *f = xcalloc(1, sizeof(*f));
     f->m = m;
     f->id = xstrdup(id);
-    f->user = xstrdup(info->user);
+    f->user = xstrdup(user);
     f->principal = principal ? xstrdup(principal) : NULL;
-    f->checkpoint = info->has_checkpoint && info->checkpoint;
     f->refusal_epoch = 1;
     DL_APPEND(m->frameworks, f);
     return f;
@@ -117,10 +115,7 @@ struct framework *framework_recover(struct master *m, const Mesos__Stored__Ident
 {
     struct framework *f = framework_find(m, id->framework_id);
     if (!f) {
-        Mesos__FrameworkInfo info = MESOS__FRAMEWORK_INFO__INIT;
-        info.user = id->framework_user;
-        info.has_checkpoint = info.checkpoint = id->framework_checkpoints;
-        f = framework_new(m, id->framework_id, &info, id->framework_principal);
+        f = framework_new(m, id->framework_id, id->framework_user, id->framework_principal);
         f->name = xstrdup("");
         f->capabilities = id->framework_capabilities;
         f->state = FRAMEWORK_RECOVERED;
@@ -241,25 +236,20 @@ static void remove_stored_frameworks(struct master *m)
     }
 }
 
-static void activate(struct master *m, struct framework *f)
+/* The framework's scheduler is now at `from`. The agents send their pending updates again. */
+static void connect_framework(struct master *m, struct framework *f, const struct upid *from, bool again)
 {
+    f->pid = *from;
+    f->state = FRAMEWORK_CONNECTED;
+    m->config.io.link(from, m->config.io.arg);
+    send_registered(m, f, again);
+
     f->is_stored = false;
     remove_stored_frameworks(m);
     alarm_stop(&m->timers, &f->failover);
-    f->state = FRAMEWORK_CONNECTED;
-    if (f->active) return;
+    if (!f->active) offers_prompt_all(m);
     f->active = true;
-    offers_prompt_all(m);
-}
-
-/* The scheduler is back, so the agents send their pending updates again. */
-static void resume_tasks(struct master *m, struct framework *f)
-{
-    struct task *t, *next;
-    HASH_ITER(hh, f->tasks, t, next)
-    {
-        task_resume(m, t);
-    }
+    for (struct task *t = f->tasks; t; t = t->hh.next) task_resume(m, t);
 }
 
 static void subscribe_new(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info,
@@ -272,12 +262,9 @@ static void subscribe_new(struct master *m, const struct upid *from, const Mesos
     }
     char id[ID_BYTES];
     snprintf(id, sizeof(id), "%s-%04llu", m->id, (unsigned long long)m->next_framework++);
-    f = framework_new(m, id, info, principal);
+    f = framework_new(m, id, info->user, principal);
     update_info(f, info);
-    f->pid = *from;
-    m->config.io.link(from, m->config.io.arg);
-    send_registered(m, f, false);
-    activate(m, f);
+    connect_framework(m, f, from, false);
 }
 
 static void discard_offers(struct master *m, struct framework *f, bool rescind)
@@ -293,41 +280,6 @@ static void discard_offers(struct master *m, struct framework *f, bool rescind)
     }
 }
 
-/* A framework that this master knows only from agents, or not at all, is accepted as it is, whatever `force` says. */
-static void adopt(struct master *m, struct framework *f, const struct upid *from)
-{
-    f->pid = *from;
-    f->active = false;
-    m->config.io.link(from, m->config.io.arg);
-    f->state = FRAMEWORK_CONNECTED;
-    send_registered(m, f, false);
-    activate(m, f);
-    resume_tasks(m, f);
-}
-
-static void take_over(struct master *m, struct framework *f, const struct upid *from)
-{
-    if (!upid_eq(&f->pid, from) && framework_connected(f)) framework_error(m, &f->pid, "Framework failed over");
-    f->pid = *from;
-    m->config.io.link(from, m->config.io.arg);
-    discard_offers(m, f, false);
-    f->state = FRAMEWORK_CONNECTED;
-    send_registered(m, f, false);
-    activate(m, f);
-    offers_prompt_all(m);
-    resume_tasks(m, f);
-}
-
-static void subscribe_again(struct master *m, struct framework *f, const struct upid *from)
-{
-    discard_offers(m, f, true);
-    m->config.io.link(from, m->config.io.arg);
-    f->state = FRAMEWORK_CONNECTED;
-    send_registered(m, f, true);
-    activate(m, f);
-    resume_tasks(m, f);
-}
-
 static void subscribe_known(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info, bool force,
                             const char *principal)
 {
@@ -335,7 +287,7 @@ static void subscribe_known(struct master *m, const struct upid *from, const Mes
     /* Another framework has this address and would get the error, so send none. */
     if (f && strcmp(f->id, info->id->value) != 0) return;
     f = framework_find(m, info->id->value);
-    if (!f) f = framework_new(m, info->id->value, info, principal);
+    if (!f) f = framework_new(m, info->id->value, info->user, principal);
     if (f->state != FRAMEWORK_ABSENT && !str_eq(str_c(f->principal), str_c(principal))) {
         framework_error(m, from, "Changing framework's principal is not allowed.");
         return;
@@ -346,12 +298,17 @@ static void subscribe_known(struct master *m, const struct upid *from, const Mes
     }
     update_info(f, info);
     if (!is_registered(f)) {
+        /* One that this master knows only from agents, or not at all, is accepted whatever `force` says. */
         replace(&f->principal, principal);
-        adopt(m, f, from);
+        connect_framework(m, f, from, false);
     } else if (force) {
-        take_over(m, f, from);
+        if (!upid_eq(&f->pid, from) && framework_connected(f)) framework_error(m, &f->pid, "Framework failed over");
+        discard_offers(m, f, false);
+        connect_framework(m, f, from, false);
+        offers_prompt_all(m);
     } else {
-        subscribe_again(m, f, from);
+        discard_offers(m, f, true);
+        connect_framework(m, f, from, true);
     }
 }
 
@@ -392,10 +349,9 @@ void framework_deactivate(struct master *m, struct framework *f, bool rescind)
     discard_offers(m, f, rescind);
 }
 
-static void failover_timeout(struct alarm *timer, void *arg)
+static void failover_timeout(void *arg)
 {
     struct framework *f = arg;
-    (void)timer;
     assert(f->state == FRAMEWORK_DISCONNECTED);
     framework_teardown(f->m, f);
 }

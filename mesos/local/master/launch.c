@@ -22,8 +22,7 @@ static void refuse_task(struct master *m, struct framework *f, const Mesos__Task
                                .state = state,
                                .reason = reason,
                                .message = why,
-                               .with_pid = true,
-                               .unreachable_ms = -1 };
+                               .with_pid = true };
     master_update(m, f, &u);
 }
 

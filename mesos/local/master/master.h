@@ -147,8 +147,6 @@ const char *task_parent_container_id(const struct task *t);
 int64_t task_group_memory(const struct task *t);
 /* The user of the framework. Commands that name no user run as this one. */
 const char *task_framework_user(const struct task *t);
-/* True if the framework's tasks survive a restart of their agent. */
-bool task_checkpoints(const struct task *t);
 const char *task_agent_pid(const struct task *t, char out[UPID_TEXT_MAX]);
 bool task_is_real(const struct task *t); /* it is not simulated, and its command runs */
 /* Sets the sandbox that /state shows. Copies the path. */

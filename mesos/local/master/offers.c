@@ -3,6 +3,7 @@
 #include "mesos/local/master/state.h"
 
 #include "core/base/logline.h"
+#include "mesos/proto.h"
 
 #include <assert.h>
 #include <math.h>
@@ -198,13 +199,11 @@ static void allocate_agent(struct master *m, struct agent *a)
 static void fill_url(const struct master *m, const struct agent *a, Mesos__Offer *p, struct arena *mem)
 {
     const uint8_t *ip = (const uint8_t *)&m->config.self.ip;
-    Mesos__Address *address = ARENA_NEW(mem, Mesos__Address);
-    mesos__address__init(address);
+    Mesos__Address *address = proto_new(&mesos__address__descriptor, mem);
     address->hostname = a->hostname;
     address->ip = (char *)arena_strf(mem, "%u.%u.%u.%u", ip[0], ip[1], ip[2], ip[3]).p;
     address->port = m->config.self.port;
-    p->url = ARENA_NEW(mem, Mesos__URL);
-    mesos__url__init(p->url);
+    p->url = proto_new(&mesos__url__descriptor, mem);
     p->url->scheme = (char *)"http";
     p->url->address = address;
     p->url->path = (char *)arena_strf(mem, "/slave(%u)", a->number).p;
@@ -217,8 +216,7 @@ static void fill_executors(const struct offered *o, Mesos__Offer *p, struct aren
     p->executor_ids = ARENA_ARRAY(mem, Mesos__ExecutorID *, n);
     for (const struct executor *e = o->agent->executors; e; e = e->next) {
         if (e->fw != o->fw) continue;
-        Mesos__ExecutorID *id = ARENA_NEW(mem, Mesos__ExecutorID);
-        mesos__executor_id__init(id);
+        Mesos__ExecutorID *id = proto_new(&mesos__executor_id__descriptor, mem);
         id->value = e->id;
         p->executor_ids[p->n_executor_ids++] = id;
     }
@@ -226,14 +224,10 @@ static void fill_executors(const struct offered *o, Mesos__Offer *p, struct aren
 
 static Mesos__Offer *offer_proto(const struct master *m, struct offered *o, struct arena *mem)
 {
-    Mesos__Offer *p = ARENA_NEW(mem, Mesos__Offer);
-    mesos__offer__init(p);
-    p->id = ARENA_NEW(mem, Mesos__OfferID);
-    p->framework_id = ARENA_NEW(mem, Mesos__FrameworkID);
-    p->slave_id = ARENA_NEW(mem, Mesos__SlaveID);
-    mesos__offer_id__init(p->id);
-    mesos__framework_id__init(p->framework_id);
-    mesos__slave_id__init(p->slave_id);
+    Mesos__Offer *p = proto_new(&mesos__offer__descriptor, mem);
+    p->id = proto_new(&mesos__offer_id__descriptor, mem);
+    p->framework_id = proto_new(&mesos__framework_id__descriptor, mem);
+    p->slave_id = proto_new(&mesos__slave_id__descriptor, mem);
     p->id->value = o->id;
     p->framework_id->value = o->fw->id;
     p->slave_id->value = o->agent->id;
@@ -246,10 +240,9 @@ static Mesos__Offer *offer_proto(const struct master *m, struct offered *o, stru
     return p;
 }
 
-static void timed_out(struct alarm *timer, void *arg)
+static void timed_out(void *arg)
 {
     struct offered *o = arg;
-    (void)timer;
     offer_rescind(o->fw->m, o);
 }
 
@@ -295,16 +288,15 @@ static void allocate_all(struct master *m)
 
 /* ---------------- when ---------------- */
 
-static void on_prompt(struct alarm *timer, void *arg)
+static void on_prompt(void *arg)
 {
-    (void)timer;
     allocate_all(arg);
 }
 
-static void on_batch(struct alarm *timer, void *arg)
+static void on_batch(void *arg)
 {
     struct master *m = arg;
-    alarm_start(&m->timers, timer, m->now_ms + m->config.allocation_interval_ms, on_batch, m);
+    alarm_start(&m->timers, &m->batch, m->now_ms + m->config.allocation_interval_ms, on_batch, m);
     allocate_all(m);
 }
 

@@ -14,7 +14,7 @@ void task_identify(const struct task *t, struct task_identity *ret)
     id->framework_id = t->fw->id;
     id->framework_user = t->fw->user;
     id->framework_principal = t->fw->principal;
-    id->framework_checkpoints = t->fw->checkpoint;
+    id->framework_checkpoints = true;
     id->framework_capabilities = t->fw->capabilities;
     id->role = (char *)t->role;
     if (!t->member) return;

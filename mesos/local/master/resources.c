@@ -1,6 +1,7 @@
 #include "mesos/local/master/resources.h"
 
 #include "core/base/err.h"
+#include "mesos/proto.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -45,24 +46,11 @@ void res_table_free(struct res_table *t)
     free(t);
 }
 
-/* Copies a message that points to foreign memory, so that it owns all of it. */
-static Mesos__Resource *own(const Mesos__Resource *p)
-{
-    size_t n = mesos__resource__get_packed_size(p);
-    uint8_t *bytes = xmalloc(n);
-    mesos__resource__pack(p, bytes);
-    Mesos__Resource *copy = mesos__resource__unpack(NULL, n, bytes);
-    free(bytes);
-    assert(copy);
-    return copy;
-}
-
 static Mesos__Resource without_values(const Mesos__Resource *p)
 {
     Mesos__Resource r = *p;
     r.scalar = NULL;
     r.ranges = NULL;
-    r.set = NULL;
     r.allocation_info = NULL;
     return r;
 }
@@ -107,7 +95,7 @@ static Mesos__Resource *unrefined(const Mesos__Resource *post)
             r.reservation = &info;
         }
     }
-    return own(&r);
+    return proto_copy(&r);
 }
 
 static const struct res_kind *intern(struct res_table *t, const Mesos__Resource *p)
@@ -125,7 +113,7 @@ static const struct res_kind *intern(struct res_table *t, const Mesos__Resource 
     }
     e = xcalloc(1, sizeof(*e));
     e->key = key;
-    e->kind.post = own(&post);
+    e->kind.post = proto_copy(&post);
     e->kind.pre = unrefined(e->kind.post);
     e->kind.name = e->kind.post->name;
     e->kind.type = e->kind.post->type;
@@ -143,23 +131,12 @@ static bool item_empty(const struct res_item *it)
     return it->kind->type == MESOS__VALUE__TYPE__SCALAR ? it->milli == 0 : it->n == 0;
 }
 
-static void item_release(struct res_item *it)
-{
-    if (it->kind->type == MESOS__VALUE__TYPE__RANGES) free(it->ranges);
-    if (it->kind->type != MESOS__VALUE__TYPE__SET) return;
-    for (uint32_t i = 0; i < it->n; i++) free(it->words[i]);
-    free(it->words);
-}
-
 static struct res_item item_copy(const struct res_item *it)
 {
     struct res_item c = *it;
     if (it->kind->type == MESOS__VALUE__TYPE__RANGES) {
         c.ranges = xmalloc(it->n * sizeof(*c.ranges));
         memcpy(c.ranges, it->ranges, it->n * sizeof(*c.ranges));
-    } else if (it->kind->type == MESOS__VALUE__TYPE__SET) {
-        c.words = xmalloc(it->n * sizeof(*c.words));
-        for (uint32_t i = 0; i < it->n; i++) c.words[i] = xstrdup(it->words[i]);
     }
     return c;
 }
@@ -234,41 +211,11 @@ static bool ranges_contain(const struct res_item *a, const struct res_item *b)
     return true;
 }
 
-static bool has_word(const struct res_item *a, const char *word)
-{
-    for (uint32_t i = 0; i < a->n; i++)
-        if (strcmp(a->words[i], word) == 0) return true;
-    return false;
-}
-
-static void words_add(struct res_item *a, const struct res_item *b)
-{
-    a->words = xrealloc(a->words, (a->n + b->n) * sizeof(*a->words));
-    for (uint32_t i = 0; i < b->n; i++)
-        if (!has_word(a, b->words[i])) a->words[a->n++] = xstrdup(b->words[i]);
-}
-
-static void words_sub(struct res_item *a, const struct res_item *b)
-{
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < a->n; i++) {
-        if (has_word(b, a->words[i])) {
-            free(a->words[i]);
-        } else {
-            a->words[n++] = a->words[i];
-        }
-    }
-    a->n = n;
-}
-
 static bool item_contains(const struct res_item *a, const struct res_item *b)
 {
     if (b->kind->post->disk && b->kind->post->disk->persistence) return b->milli == a->milli; /* it is indivisible */
     if (b->kind->type == MESOS__VALUE__TYPE__SCALAR) return b->milli <= a->milli;
-    if (b->kind->type == MESOS__VALUE__TYPE__RANGES) return ranges_contain(a, b);
-    for (uint32_t i = 0; i < b->n; i++)
-        if (!has_word(a, b->words[i])) return false;
-    return true;
+    return ranges_contain(a, b);
 }
 
 static void add_item(struct res *r, const struct res_item *it)
@@ -280,16 +227,14 @@ static void add_item(struct res *r, const struct res_item *it)
         r->v[r->n++] = item_copy(it);
     } else if (it->kind->type == MESOS__VALUE__TYPE__SCALAR) {
         have->milli += it->milli;
-    } else if (it->kind->type == MESOS__VALUE__TYPE__RANGES) {
-        ranges_add(have, it);
     } else {
-        words_add(have, it);
+        ranges_add(have, it);
     }
 }
 
 static void drop_item(struct res *r, uint32_t i)
 {
-    item_release(&r->v[i]);
+    free(r->v[i].ranges);
     memmove(&r->v[i], &r->v[i + 1], (r->n - i - 1) * sizeof(*r->v));
     r->n--;
 }
@@ -310,10 +255,8 @@ void res_sub(struct res *a, const struct res *b)
         if (!have) continue;
         if (have->kind->type == MESOS__VALUE__TYPE__SCALAR) {
             have->milli = have->milli > b->v[i].milli ? have->milli - b->v[i].milli : 0;
-        } else if (have->kind->type == MESOS__VALUE__TYPE__RANGES) {
-            ranges_sub(have, &b->v[i]);
         } else {
-            words_sub(have, &b->v[i]);
+            ranges_sub(have, &b->v[i]);
         }
         if (item_empty(have)) drop_item(a, (uint32_t)(have - a->v));
     }
@@ -338,7 +281,7 @@ struct res res_copy(const struct res *a)
 
 void res_release(struct res *r)
 {
-    for (uint32_t i = 0; i < r->n; i++) item_release(&r->v[i]);
+    for (uint32_t i = 0; i < r->n; i++) free(r->v[i].ranges);
     free(r->v);
     *r = (struct res){ 0 };
 }
@@ -402,9 +345,7 @@ bool res_overlap(const struct res *a, const struct res *b)
     for (uint32_t i = 0; i < b->n; i++) {
         const struct res_item *it = &b->v[i], *have = find(a, it->kind);
         if (!have) continue;
-        for (uint32_t j = 0; it->kind->type == MESOS__VALUE__TYPE__SET && j < it->n; j++)
-            if (has_word(have, it->words[j])) return true;
-        for (uint32_t j = 0; it->kind->type == MESOS__VALUE__TYPE__RANGES && j < it->n; j++)
+        for (uint32_t j = 0; j < it->n; j++)
             for (uint32_t k = 0; k < have->n; k++)
                 if (it->ranges[j].begin <= have->ranges[k].end && have->ranges[k].begin <= it->ranges[j].end)
                     return true;
@@ -418,21 +359,16 @@ void res_add_proto(struct res_table *t, struct res *r, Mesos__Resource *const *v
 {
     for (size_t i = 0; i < n; i++) {
         struct res_item it = { .kind = intern(t, v[i]) };
-        struct res_range *ranges = NULL;
         if (v[i]->type == MESOS__VALUE__TYPE__SCALAR) {
             it.milli = res_milli(v[i]->scalar->value);
-        } else if (v[i]->type == MESOS__VALUE__TYPE__RANGES) {
-            ranges = xmalloc(v[i]->ranges->n_range * sizeof(*ranges));
-            for (size_t j = 0; j < v[i]->ranges->n_range; j++)
-                ranges[j] = (struct res_range){ v[i]->ranges->range[j]->begin, v[i]->ranges->range[j]->end };
-            it.n = coalesce(ranges, (uint32_t)v[i]->ranges->n_range);
-            it.ranges = ranges;
         } else {
-            it.n = (uint32_t)v[i]->set->n_item;
-            it.words = v[i]->set->item;
+            it.ranges = xmalloc(v[i]->ranges->n_range * sizeof(*it.ranges));
+            for (size_t j = 0; j < v[i]->ranges->n_range; j++)
+                it.ranges[j] = (struct res_range){ v[i]->ranges->range[j]->begin, v[i]->ranges->range[j]->end };
+            it.n = coalesce(it.ranges, (uint32_t)v[i]->ranges->n_range);
         }
         add_item(r, &it);
-        free(ranges);
+        free(it.ranges);
     }
 }
 
@@ -441,25 +377,17 @@ void res_add_proto(struct res_table *t, struct res *r, Mesos__Resource *const *v
 static void fill_value(Mesos__Resource *p, const struct res_item *it, struct arena *a)
 {
     if (it->kind->type == MESOS__VALUE__TYPE__SCALAR) {
-        p->scalar = ARENA_NEW(a, Mesos__Value__Scalar);
-        mesos__value__scalar__init(p->scalar);
+        p->scalar = proto_new(&mesos__value__scalar__descriptor, a);
         p->scalar->value = (double)it->milli / 1000.0;
-    } else if (it->kind->type == MESOS__VALUE__TYPE__RANGES) {
-        p->ranges = ARENA_NEW(a, Mesos__Value__Ranges);
-        mesos__value__ranges__init(p->ranges);
+    } else {
+        p->ranges = proto_new(&mesos__value__ranges__descriptor, a);
         p->ranges->n_range = it->n;
         p->ranges->range = ARENA_ARRAY(a, Mesos__Value__Range *, it->n);
         for (uint32_t i = 0; i < it->n; i++) {
-            p->ranges->range[i] = ARENA_NEW(a, Mesos__Value__Range);
-            mesos__value__range__init(p->ranges->range[i]);
+            p->ranges->range[i] = proto_new(&mesos__value__range__descriptor, a);
             p->ranges->range[i]->begin = it->ranges[i].begin;
             p->ranges->range[i]->end = it->ranges[i].end;
         }
-    } else {
-        p->set = ARENA_NEW(a, Mesos__Value__Set);
-        mesos__value__set__init(p->set);
-        p->set->n_item = it->n;
-        p->set->item = it->words;
     }
 }
 

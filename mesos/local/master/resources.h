@@ -30,12 +30,9 @@ struct res_range {
 
 struct res_item {
     const struct res_kind *kind;
-    int64_t milli; /* scalars */
-    uint32_t n;    /* number of ranges or words */
-    union {
-        struct res_range *ranges; /* sorted, disjoint, not adjacent */
-        char **words;
-    };
+    int64_t milli;            /* scalars */
+    uint32_t n;               /* number of ranges */
+    struct res_range *ranges; /* sorted, disjoint, not adjacent */
 };
 
 /* A zeroed set is empty. A set contains no empty items. */
@@ -67,7 +64,7 @@ void res_keep(struct res *r, bool (*want)(const struct res_item *it, const void 
 void res_keep_part(struct res *r, uint32_t part, uint32_t parts);
 /* The sum of all scalars with this name, in thousandths. */
 int64_t res_scalar(const struct res *r, const char *name);
-/* True if a port or a word is in both sets, so that adding them would lose it. */
+/* True if a port is in both sets, so that adding them would lose it. */
 bool res_overlap(const struct res *a, const struct res *b);
 
 /* Appends the set as Mesos prints it: "cpus(allocated: *):4; ports(allocated: *):[31000-32000]", or "{}" if it is

@@ -1,8 +1,10 @@
 /* Resources as text: how Mesos prints them, and the form of an agent's flag. */
+#include "core/base/text.h"
 #include "mesos/local/master/resources.h"
 
 #include "core/base/arena.h"
 #include "core/base/err.h"
+#include "mesos/proto.h"
 
 #include <errno.h>
 #include <math.h>
@@ -38,14 +40,11 @@ static void item_text(const struct res_item *it, struct buf *out)
 {
     if (it->kind->type == MESOS__VALUE__TYPE__SCALAR) {
         scalar_text(it->milli, out);
-    } else if (it->kind->type == MESOS__VALUE__TYPE__RANGES) {
+    } else {
         for (uint32_t i = 0; i < it->n; i++)
             buf_addf(out, "%s%llu-%llu", i ? ", " : "[", (unsigned long long)it->ranges[i].begin,
                      (unsigned long long)it->ranges[i].end);
         buf_addc(out, ']');
-    } else {
-        for (uint32_t i = 0; i < it->n; i++) buf_addf(out, "%s%s", i ? ", " : "{", it->words[i]);
-        buf_addc(out, '}');
     }
 }
 
@@ -68,9 +67,6 @@ void res_text_proto(const Mesos__Resource *p, struct buf *out)
         buf_addf(out, "%s%llu-%llu", i ? ", " : "", (unsigned long long)p->ranges->range[i]->begin,
                  (unsigned long long)p->ranges->range[i]->end);
     if (p->ranges) buf_addc(out, ']');
-    if (p->set) buf_addc(out, '{');
-    for (size_t i = 0; p->set && i < p->set->n_item; i++) buf_addf(out, "%s%s", i ? ", " : "", p->set->item[i]);
-    if (p->set) buf_addc(out, '}');
 }
 
 /* ---------------- parsing ---------------- */
@@ -89,46 +85,22 @@ static size_t count_items(struct str list)
     return n;
 }
 
-static bool parse_u64(struct str s, uint64_t *ret)
-{
-    if (!s.n || s.n > 19) return false;
-    uint64_t v = 0;
-    for (uint32_t i = 0; i < s.n; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9') return false;
-        v = v * 10 + (uint64_t)(s.p[i] - '0');
-    }
-    *ret = v;
-    return true;
-}
-
 static bool parse_ranges(struct str list, Mesos__Resource *p, struct arena *a)
 {
-    p->ranges = ARENA_NEW(a, Mesos__Value__Ranges);
-    mesos__value__ranges__init(p->ranges);
+    p->ranges = proto_new(&mesos__value__ranges__descriptor, a);
     p->ranges->range = ARENA_ARRAY(a, Mesos__Value__Range *, count_items(list));
     while (list.n) {
         struct str one, begin, end;
         list = cut(list, ',', &one);
         end = cut(one, '-', &begin);
-        Mesos__Value__Range *r = ARENA_NEW(a, Mesos__Value__Range);
-        mesos__value__range__init(r);
-        if (!parse_u64(begin, &r->begin) || !parse_u64(end, &r->end) || r->begin > r->end) return false;
+        Mesos__Value__Range *r = proto_new(&mesos__value__range__descriptor, a);
+        int64_t first, last;
+        if (!text_parse_i64(begin, &first) || !text_parse_i64(end, &last) || first > last) return false;
+        r->begin = (uint64_t)first;
+        r->end = (uint64_t)last;
         p->ranges->range[p->ranges->n_range++] = r;
     }
     return p->ranges->n_range > 0;
-}
-
-static bool parse_words(struct str list, Mesos__Resource *p, struct arena *a)
-{
-    p->set = ARENA_NEW(a, Mesos__Value__Set);
-    mesos__value__set__init(p->set);
-    p->set->item = ARENA_ARRAY(a, char *, count_items(list));
-    while (list.n) {
-        struct str one;
-        list = cut(list, ',', &one);
-        p->set->item[p->set->n_item++] = (char *)arena_str(a, one).p;
-    }
-    return p->set->n_item > 0;
 }
 
 static bool parse_scalar(struct str s, Mesos__Resource *p, struct arena *a)
@@ -138,8 +110,7 @@ static bool parse_scalar(struct str s, Mesos__Resource *p, struct arena *a)
     errno = 0;
     double v = strtod(arena_str(a, s).p, &end);
     if (*end || errno || !isfinite(v) || v < 0 || v > 1e12) return false;
-    p->scalar = ARENA_NEW(a, Mesos__Value__Scalar);
-    mesos__value__scalar__init(p->scalar);
+    p->scalar = proto_new(&mesos__value__scalar__descriptor, a);
     p->scalar->value = v;
     return true;
 }
@@ -149,8 +120,7 @@ static bool parse_head(struct str head, Mesos__Resource *p, struct arena *a)
 {
     struct str name;
     if (head.n > 5 && memcmp(head.p + head.n - 5, "{REV}", 5) == 0) {
-        p->revocable = ARENA_NEW(a, Mesos__Resource__RevocableInfo);
-        mesos__resource__revocable_info__init(p->revocable);
+        p->revocable = proto_new(&mesos__resource__revocable_info__descriptor, a);
         head.n -= 5;
     }
     struct str role = cut(head, '(', &name);
@@ -171,10 +141,6 @@ static bool parse_value(struct str value, Mesos__Resource *p, struct arena *a)
     if (in_brackets(value, '[', ']')) {
         p->type = MESOS__VALUE__TYPE__RANGES;
         return parse_ranges(inner, p, a);
-    }
-    if (in_brackets(value, '{', '}')) {
-        p->type = MESOS__VALUE__TYPE__SET;
-        return parse_words(inner, p, a);
     }
     p->type = MESOS__VALUE__TYPE__SCALAR;
     return parse_scalar(value, p, a);

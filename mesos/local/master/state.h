@@ -48,7 +48,6 @@ struct framework {
     struct upid pid;
     char *name, *user, *hostname, *webui_url;
     char *principal; /* NULL: none */
-    bool checkpoint;
     int64_t failover_timeout_ms;
     unsigned capabilities;
     const char *role; /* one of `roles` */
@@ -312,7 +311,7 @@ void task_acknowledge(struct master *m, struct task *t, const uint8_t uuid[16]);
 void task_set_state(struct master *m, struct task *t, Mesos__TaskState state);
 bool task_uses_resources(const struct task *t);
 /* A status update that the master makes itself. It has no uuid. Unknown ids are NULL. with_pid adds a null pid, as in
- * all updates except those of a reconciliation. unreachable_ms may be -1. */
+ * all updates except those of a reconciliation. unreachable_ms may be 0. */
 struct master_update {
     const char *task_id, *agent_id, *executor_id;
     Mesos__TaskState state;

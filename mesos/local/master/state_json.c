@@ -42,8 +42,8 @@ static void write_framework(struct buf *out, const struct framework *f)
     member(out, "pid", f->state == FRAMEWORK_ABSENT ? "" : upid_text(&f->pid, pid));
     buf_adds(out, "\"roles\":[");
     text_json_string(out, str_c(f->role), false);
-    buf_addf(out, "],\"checkpoint\":%s,\"failover_timeout_ms\":%lld,\"tasks\":%u}", f->checkpoint ? "true" : "false",
-             (long long)f->failover_timeout_ms, (unsigned)HASH_COUNT(f->tasks));
+    buf_addf(out, "],\"checkpoint\":true,\"failover_timeout_ms\":%lld,\"tasks\":%u}", (long long)f->failover_timeout_ms,
+             (unsigned)HASH_COUNT(f->tasks));
 }
 
 static void write_agent(struct buf *out, const struct agent *a)

@@ -114,11 +114,6 @@ const char *task_framework_user(const struct task *t)
     return t->fw->user;
 }
 
-bool task_checkpoints(const struct task *t)
-{
-    return t->fw->checkpoint;
-}
-
 const char *task_agent_pid(const struct task *t, char out[UPID_TEXT_MAX])
 {
     return agent_pid(t->agent, out);
@@ -377,7 +372,7 @@ void master_update(struct master *m, struct framework *f, const struct master_up
     status_health(&p, u->health);
     if (u->container_of) status_container(&p, u->container_of);
     p.unreachable.nanoseconds = u->unreachable_ms * 1000000;
-    if (u->unreachable_ms >= 0) p.status.unreachable_time = &p.unreachable;
+    if (u->unreachable_ms) p.status.unreachable_time = &p.unreachable;
     if (u->with_pid) p.message.pid = (char *)"@0.0.0.0:0";
     m->totals.updates_sent++;
     framework_send(m, f, "mesos.internal.StatusUpdateMessage", &p.message.base);
@@ -415,7 +410,7 @@ static void forward(struct master *m, struct task *t, const struct update *u)
     if (t->at_master) task_set_state(m, t, t->run_state);
 }
 
-static void retry(struct alarm *timer, void *arg);
+static void retry(void *arg);
 
 /* Sends the first update of the queue, and again after backoff_ms unless it is acknowledged. */
 static void deliver(struct task *t, int64_t backoff_ms)
@@ -427,10 +422,9 @@ static void deliver(struct task *t, int64_t backoff_ms)
     forward(m, t, t->queue);
 }
 
-static void retry(struct alarm *timer, void *arg)
+static void retry(void *arg)
 {
     struct task *t = arg;
-    (void)timer;
     int64_t next = t->backoff_ms * 2;
     deliver(t, next > LIMIT_LOCAL_UPDATE_RETRY_MAX_MS ? LIMIT_LOCAL_UPDATE_RETRY_MAX_MS : next);
 }
@@ -450,11 +444,10 @@ static void random_uuid(struct rng *r, uint8_t out[16])
     out[8] = (uint8_t)((out[8] & 0x3f) | 0x80);
 }
 
-static void executor_exited(struct alarm *timer, void *arg)
+static void executor_exited(void *arg)
 {
     struct executor *e = arg;
     struct master *m = e->agent->m;
-    (void)timer;
     Mesos__Internal__ExitedExecutorMessage msg = MESOS__INTERNAL__EXITED_EXECUTOR_MESSAGE__INIT;
     Mesos__SlaveID agent = MESOS__SLAVE_ID__INIT;
     Mesos__FrameworkID fw = MESOS__FRAMEWORK_ID__INIT;

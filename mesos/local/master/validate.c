@@ -1,5 +1,7 @@
 #include "mesos/local/master/validate.h"
 
+#include "mesos/proto.h"
+
 #include <limits.h>
 #include <math.h>
 
@@ -72,6 +74,7 @@ bool validate_role(const char *role, struct buf *err_text)
 bool validate_framework_info(const Mesos__FrameworkInfo *info, struct buf *err_text)
 {
     struct buf why = { 0 };
+    if (!info->checkpoint) return fail(err_text, "mesos-local takes only frameworks with checkpoints");
     if (info->n_roles) return fail(err_text, "mesos-local gives a framework only one role");
     if (!validate_role(info->role, &why)) return nested(err_text, "'FrameworkInfo.role' is not a valid role: ", &why);
     if (info->id && info->id->value[0] && !validate_id(info->id->value, err_text)) return false;
@@ -147,13 +150,6 @@ static bool validate_value(const Mesos__Resource *r, struct buf *err_text)
                 if (a->begin <= r->ranges->range[j]->begin && r->ranges->range[j]->begin <= a->end)
                     return fail(err_text, "Invalid ranges resource: overlapping ranges");
         }
-        return true;
-    case MESOS__VALUE__TYPE__SET:
-        if (r->scalar || r->ranges || !r->set) return fail(err_text, "Invalid set resource");
-        for (size_t i = 0; i < r->set->n_item; i++)
-            for (size_t j = i + 1; j < r->set->n_item; j++)
-                if (strcmp(r->set->item[i], r->set->item[j]) == 0)
-                    return fail(err_text, "Invalid set resource: duplicated elements");
         return true;
     default:
         return fail(err_text, "Unsupported resource type");
@@ -376,9 +372,7 @@ void executor_identity(const Mesos__ExecutorInfo *e, const char *framework_id, s
     Mesos__ExecutorInfo filled = *e;
     id.value = (char *)framework_id;
     if (!filled.framework_id) filled.framework_id = &id;
-    size_t n = mesos__executor_info__get_packed_size(&filled);
-    mesos__executor_info__pack(&filled, buf_reserve(out, n));
-    buf_commit(out, n);
+    proto_pack(&filled, out);
 }
 
 static bool validate_executor_info(const Mesos__ExecutorInfo *e, struct buf *err_text)

@@ -58,14 +58,12 @@ static int post_faults(struct control *c)
         return endpoint_reject(c, 400,
                                "expecting action (drop, delay, duplicate, reorder), direction (in, out) and message");
     if (faults_add(c->w->faults, &f)) return endpoint_reject(c, 409, "no more than %d rules", LIMIT_LOCAL_FAULTS);
-    buf_adds(&c->out, "{}\n");
     return 200;
 }
 
 static int post_faults_clear(struct control *c)
 {
     faults_clear(c->w->faults);
-    buf_adds(&c->out, "{}\n");
     return 200;
 }
 
@@ -102,7 +100,6 @@ static int post_lose(struct control *c)
     if (loss < 0) return endpoint_reject(c, 400, "\"how\" must be disconnect, unreachable, gone or restart");
     if (master_lose_agent(c->w->m, a, (enum agent_loss)loss, flag_of(c, "kill_tasks"), wire_now(c->w)))
         return endpoint_reject(c, 409, "the agent is already in that state, or gone");
-    buf_adds(&c->out, "{}\n");
     return 200;
 }
 
@@ -112,7 +109,6 @@ static int post_return(struct control *c)
     if (!a) return endpoint_reject(c, 404, "no such agent");
     if (master_return_agent(c->w->m, a, flag_of(c, "kill_tasks"), wire_now(c->w)))
         return endpoint_reject(c, 409, "the agent is connected, or permanently gone");
-    buf_adds(&c->out, "{}\n");
     return 200;
 }
 
@@ -129,11 +125,7 @@ static int post_add(struct control *c)
     int status = 200;
     if (n < 1 || n > LIMIT_LOCAL_AGENTS) return endpoint_reject(c, 400, "n is 1 to %d", LIMIT_LOCAL_AGENTS);
     int err = master_add_agents(c->w->m, &spec, (uint32_t)n, wire_now(c->w), &err_text);
-    if (err) {
-        status = endpoint_reject(c, 400, "%s", err_text.len ? buf_cstr(&err_text) : err_str(err));
-    } else {
-        buf_adds(&c->out, "{}\n");
-    }
+    if (err) status = endpoint_reject(c, 400, "%s", err_text.len ? buf_cstr(&err_text) : err_str(err));
     buf_release(&err_text);
     return status;
 }
@@ -169,7 +161,6 @@ static int post_task(struct control *c)
     if (task_is_real(t)) return endpoint_reject(c, 409, "the task is not simulated: kill its processes instead");
     master_task_event(c->w->m, t, (Mesos__TaskState)s->value, why ? why->value : -1, text_of(c, "message"),
                       wire_now(c->w));
-    buf_adds(&c->out, "{}\n");
     return 200;
 }
 
@@ -180,11 +171,7 @@ static int post_script(struct control *c)
     int status = 200;
     if (!label || !value || !script) return endpoint_reject(c, 400, "expecting label, value and script");
     int err = simulation_add_script(&c->w->simulation, label, value, str_c(script), &err_text);
-    if (err) {
-        status = endpoint_reject(c, 400, "%s", err_text.len ? buf_cstr(&err_text) : err_str(err));
-    } else {
-        buf_adds(&c->out, "{}\n");
-    }
+    if (err) status = endpoint_reject(c, 400, "%s", err_text.len ? buf_cstr(&err_text) : err_str(err));
     buf_release(&err_text);
     return status;
 }
@@ -195,7 +182,6 @@ static int post_disconnect(struct control *c)
     const char *id = text_of(c, "framework");
     if (!id || master_disconnect(c->w->m, id, wire_now(c->w)))
         return endpoint_reject(c, 404, "no such connected framework");
-    buf_adds(&c->out, "{}\n");
     return 200;
 }
 
@@ -203,7 +189,6 @@ static int post_teardown(struct control *c)
 {
     const char *id = text_of(c, "framework");
     if (!id || master_teardown(c->w->m, id, wire_now(c->w))) return endpoint_reject(c, 404, "no such framework");
-    buf_adds(&c->out, "{}\n");
     return 200;
 }
 
@@ -214,7 +199,6 @@ static int post_response(struct control *c)
     if (!c->w->responses) c->w->responses = cJSON_CreateObject();
     cJSON_DeleteItemFromObjectCaseSensitive(c->w->responses, path);
     cJSON_AddStringToObject(c->w->responses, path, body);
-    buf_adds(&c->out, "{}\n");
     return 200;
 }
 

@@ -95,9 +95,8 @@ static void let_go(struct held *h)
     buf_release(&body);
 }
 
-static void time_is_up(struct alarm *t, void *arg)
+static void time_is_up(void *arg)
 {
-    (void)t;
     let_go(arg);
 }
 

@@ -216,8 +216,7 @@ static const char *text_or_null(const char *text)
     return text[0] ? text : NULL;
 }
 
-static void step_after(struct master *m, struct task *t, const struct sim_span *span,
-                       void (*fn)(struct alarm *timer, void *arg))
+static void step_after(struct master *m, struct task *t, const struct sim_span *span, void (*fn)(void *arg))
 {
     int64_t ms = sim_draw(span, &m->rng);
     if (ms >= 0) alarm_start(&m->timers, &t->sim, m->now_ms + ms, fn, t);
@@ -232,11 +231,10 @@ static const char *outcome_text(const struct sim_script *s, Mesos__TaskState sta
     return NULL;
 }
 
-static void ends(struct alarm *timer, void *arg)
+static void ends(void *arg)
 {
     struct task *t = arg;
     struct master *m = t->agent->m;
-    (void)timer;
     Mesos__TaskState state = t->killing ? MESOS__TASK_STATE__TASK_KILLED : sim_draw_outcome(script_of(m, t), &m->rng);
     const struct sim_script *s = script_of(m, t);
     const char *text = t->killing && s->kill_message[0] ? s->kill_message
@@ -245,22 +243,20 @@ static void ends(struct alarm *timer, void *arg)
     master_task_event(m, t, state, -1, text, m->now_ms);
 }
 
-static void runs(struct alarm *timer, void *arg)
+static void runs(void *arg)
 {
     struct task *t = arg;
     struct master *m = t->agent->m;
-    (void)timer;
     master_task_event(m, t, MESOS__TASK_STATE__TASK_RUNNING, -1, text_or_null(script_of(m, t)->running_message),
                       m->now_ms);
     if (t->has_health_check) master_task_health(m, t, true, false, m->now_ms);
     step_after(m, t, &script_of(m, t)->lifetime, ends);
 }
 
-static void starts(struct alarm *timer, void *arg)
+static void starts(void *arg)
 {
     struct task *t = arg;
     struct master *m = t->agent->m;
-    (void)timer;
     master_task_event(m, t, MESOS__TASK_STATE__TASK_STARTING, -1, text_or_null(script_of(m, t)->starting_message),
                       m->now_ms);
     step_after(m, t, &script_of(m, t)->running, runs);
@@ -280,11 +276,10 @@ static bool overloaded(const struct master *m, const struct agent *a)
     return starting > simulation_of(m)->burst_limit;
 }
 
-static void times_out(struct alarm *timer, void *arg)
+static void times_out(void *arg)
 {
     struct task *t = arg;
     struct master *m = t->agent->m;
-    (void)timer;
     master_task_event(m, t, MESOS__TASK_STATE__TASK_FAILED,
                       MESOS__TASK_STATUS__REASON__REASON_EXECUTOR_REGISTRATION_TIMEOUT,
                       "Executor did not register within 1mins", m->now_ms);

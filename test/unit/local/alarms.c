@@ -9,29 +9,29 @@
 
 struct fixture {
     struct timers timers;
+    struct alarm alarm;
     int fired;
 };
 
-static void again(struct alarm *a, void *arg)
+static void again(void *arg)
 {
     struct fixture *f = arg;
-    assert_false(alarm_is_set(a));
+    assert_false(alarm_is_set(&f->alarm));
     f->fired++;
-    alarm_start(&f->timers, a, 5, again, f);
+    alarm_start(&f->timers, &f->alarm, 5, again, f);
 }
 
 static void test_limit_per_run(void **state)
 {
     (void)state;
     struct fixture f = { 0 };
-    struct alarm a = { 0 };
-    alarm_start(&f.timers, &a, 5, again, &f);
+    alarm_start(&f.timers, &f.alarm, 5, again, &f);
     alarms_run(&f.timers, 4, 10);
     assert_int_equal(f.fired, 0);
     alarms_run(&f.timers, 5, 10);
     assert_int_equal(f.fired, 10);
-    alarm_stop(&f.timers, &a);
-    assert_false(alarm_is_set(&a));
+    alarm_stop(&f.timers, &f.alarm);
+    assert_false(alarm_is_set(&f.alarm));
     alarms_run(&f.timers, 5, 10);
     assert_int_equal(f.fired, 10);
     timers_release(&f.timers);

@@ -52,7 +52,6 @@ static void test_parse_and_text(void **state)
     static const char *const texts[][2] = {
         { "cpus:4;mem:1024", "cpus:4; mem:1024" },
         { " cpus : 0.5 ; ports:[31000-31005, 31006-31010,31020-31030]", "cpus:0.5; ports:[31000-31010, 31020-31030]" },
-        { "words:{a,b}", "words:{a, b}" },
         { "cpus:1;cpus:2;cpus(prod):3", "cpus:3; cpus(reservations: [(STATIC,prod)]):3" },
         { "cpus:1;cpus{REV}:2", "cpus:1; cpus{REV}:2" },
         { "cpus:1.23456", "cpus:1.235" },
@@ -96,7 +95,6 @@ static void test_add_and_subtract(void **state)
         { "ports:[1-3,7-9]", "ports:[2-8]", "ports:[1-9]", "ports:[1-1, 9-9]" },
         { "ports:[1-3]", "ports:[4-5]", "ports:[1-5]", "ports:[1-3]" },
         { "ports:[1-20]", "ports:[2-3,5-6,19-30]", "ports:[1-30]", "ports:[1-1, 4-4, 7-18]" },
-        { "words:{a,b}", "words:{b,c}", "words:{a, b, c}", "words:{a}" },
         { "cpus{REV}:1", "cpus:1", "cpus{REV}:1; cpus:1", "cpus{REV}:1" },
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
@@ -125,8 +123,6 @@ static void test_contains(void **state)
         { "cpus:4", "mem:1", false },
         { "ports:[1-10]", "ports:[1-2,9-10]", true },
         { "ports:[1-10,12-20]", "ports:[10-12]", false },
-        { "words:{a,b}", "words:{b}", true },
-        { "words:{a}", "words:{a,b}", false },
         { "cpus(prod):4", "cpus:1", false },
         { "cpus{REV}:4", "cpus:1", false },
     };
@@ -141,15 +137,12 @@ static void test_contains(void **state)
 static void test_overlap(void **state)
 {
     (void)state;
-    struct res a = parse("cpus:1;ports:[1-5];words:{x}"), b = parse("cpus:1;ports:[6-7]"), c = parse("ports:[5-6]"),
-               d = parse("words:{x,y}");
+    struct res a = parse("cpus:1;ports:[1-5]"), b = parse("cpus:1;ports:[6-7]"), c = parse("ports:[5-6]");
     assert_false(res_overlap(&a, &b));
     assert_true(res_overlap(&a, &c));
-    assert_true(res_overlap(&a, &d));
     res_release(&a);
     res_release(&b);
     res_release(&c);
-    res_release(&d);
 }
 
 static void test_parts(void **state)

@@ -213,6 +213,7 @@ static void test_refused_infos(void **state)
         { { .role = "a b" },
           "'FrameworkInfo.role' is not a valid role: Role component 'a b' is invalid because it contains backspace or "
           "whitespace" },
+        { { .checkpoint_off = true }, "mesos-local takes only frameworks with checkpoints" },
         { { .id = "a/b" }, "'a/b' contains invalid characters" },
         { { .failover_timeout = 1e10 }, "The framework failover_timeout (1e+10) is invalid" },
     };
@@ -275,6 +276,7 @@ static void test_ids_must_agree(void **state)
     Mesos__FrameworkID id = MESOS__FRAMEWORK_ID__INIT;
     id.value = (char *)"x";
     info.user = info.name = (char *)"";
+    info.has_checkpoint = info.checkpoint = true;
     sub.framework_info = &info;
     c.has_type = true;
     c.type = MESOS__SCHEDULER__CALL__TYPE__SUBSCRIBE;

@@ -386,21 +386,6 @@ static void test_disconnected_loses_tasks(void **state)
     assert_int_equal(all.tasks, 0);
 }
 
-static void test_no_checkpoint(void **state)
-{
-    (void)state;
-    begin_as(&(struct rig_subscription){ .checkpoint_off = true, .failover_timeout = 3600 }, "sim:");
-    expect_update("s0 Update t TASK_STARTING uuid\n");
-    buf_reset(&rig.log);
-    master_lose_agent(rig.m, the_agent(), AGENT_LOSS_DISCONNECT, false, rig.now);
-    rig_expect(&rig, "s0 Update t TASK_LOST SLAVE_DISCONNECTED 'Agent host1 disconnected'\n");
-    master_return_agent(rig.m, the_agent(), false, rig.now);
-    rig_expect(&rig, "");
-    struct master_totals all;
-    master_totals(rig.m, &all);
-    assert_int_equal(all.tasks, 0);
-}
-
 static void test_teardown_kills(void **state)
 {
     (void)state;
@@ -547,7 +532,6 @@ int main(void)
         T(test_disconnected_and_back),
         T(test_disconnected_too_long),
         T(test_disconnected_loses_tasks),
-        T(test_no_checkpoint),
         T(test_teardown_kills),
         T(test_scheduler_away),
         T(test_failover),

@@ -31,8 +31,7 @@ void volume_list_encode(const volume_list *list, struct buf *out)
     assert(!out->len);
     struct header header = { htole16(CHECKSUM_TAG), 0, htole16(VERSION_TAG), htole32(VERSION) };
     buf_add(out, &header, sizeof(header));
-    size_t n = protobuf_c_message_get_packed_size(&list->base);
-    buf_commit(out, protobuf_c_message_pack(&list->base, buf_reserve(out, n)));
+    proto_pack(list, out);
 
     header.checksum = checksum_of(out);
     memcpy(out->data, &header, sizeof(header));

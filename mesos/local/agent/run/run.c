@@ -5,22 +5,12 @@
 #include "mesos/local/agent/disk/records.h"
 #include "mesos/local/agent/disk/volumes.h"
 #include "mesos/local/agent/network/own_hosts.h"
+#include "mesos/proto.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <unistd.h>
 #include <utlist.h>
-
-Mesos__TaskInfo *task_info_copy(const Mesos__TaskInfo *info)
-{
-    size_t n = mesos__task_info__get_packed_size(info);
-    uint8_t *bytes = xmalloc(n);
-    mesos__task_info__pack(info, bytes);
-    Mesos__TaskInfo *copy = mesos__task_info__unpack(NULL, n, bytes);
-    assert(copy);
-    free(bytes);
-    return copy;
-}
 
 struct run *run_new(struct runner *r, const Mesos__TaskInfo *info, enum run_state state)
 {
@@ -29,7 +19,7 @@ struct run *run_new(struct runner *r, const Mesos__TaskInfo *info, enum run_stat
     run->state = state;
     run->reported = MESOS__TASK_STATE__TASK_STAGING;
     run->config = &r->config;
-    run->info = task_info_copy(info);
+    run->info = proto_copy(info);
     run->process.data = run->fetcher.data = run->timer.data = run;
     DL_APPEND(r->runs, run);
     uv_timer_init(r->config.loop, &run->timer);
