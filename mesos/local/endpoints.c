@@ -7,6 +7,7 @@
 #include "mesos/local/agent/run.h"
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/testing/controls.h"
+#include "mesos/output/arrivals.h"
 
 #include <cjson/cJSON.h>
 #include <stdlib.h>
@@ -101,9 +102,7 @@ static int get_statistics(struct control *c)
     long long with_machine;
     if (!query_number(c, "machine", 0, &with_machine)) return endpoint_reject(c, 400, "machine must be 0 or 1");
 
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    double now_secs = (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+    double now_secs = (double)wall_clock_ms() / 1000;
     if (c->w->runner)
         runner_write_statistics(c->w->runner, &c->census, now_secs, with_machine != 0, &c->out);
     else

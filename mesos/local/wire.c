@@ -10,6 +10,8 @@
 #include "mesos/local/endpoints.h"
 #include "mesos/local/machine.h"
 #include "mesos/local/private.h"
+#include "mesos/output/arrivals.h"
+#include "mesos/output/paths.h"
 #include "mesos/proto.h"
 #include "net/tls.h"
 
@@ -251,10 +253,7 @@ static int open_work_dir(struct wire *w, struct buf *err_text)
  * descriptor, and with it the lock, lasts as long as the process. */
 static int lock_work_dir(const struct wire *w, struct buf *err_text)
 {
-    struct buf path = { 0 };
-    buf_addf(&path, "%s/lock", w->work_dir);
-    int fd = open(buf_cstr(&path), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    buf_release(&path);
+    int fd = open(path_format("%s/lock", w->work_dir).text, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0) {
         buf_addf(err_text, "cannot write into the work directory %s", w->work_dir);
         return ERR_IO;
@@ -394,10 +393,8 @@ static int open_calls(struct wire *w, struct buf *err_text)
 int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct str credentials, struct guard *guard,
                struct buf *err_text)
 {
-    struct timeval tv;
-    gettimeofday(&tv, NULL);
     *w = (struct wire){ .loop = loop, .options = *o, .guard = guard };
-    w->clock_base_ms = (int64_t)tv.tv_sec * 1000 + tv.tv_usec / 1000 - (int64_t)uv_now(loop);
+    w->clock_base_ms = wall_clock_ms() - (int64_t)uv_now(loop);
     make_parts(w);
     int err = credentials.p ? authn_load(w->authn, credentials, err_text) : 0;
     if (!err) err = open_work_dir(w, err_text);

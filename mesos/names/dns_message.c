@@ -1,5 +1,7 @@
 #include "mesos/names/dns_message.h"
 
+#include "core/base/endian.h"
+
 #include <assert.h>
 #include <ctype.h>
 #include <strings.h>
@@ -27,11 +29,6 @@ enum {
 
 /* In the third byte of the header. */
 enum { FLAG_RECURSE = 0x01, FLAG_TRUNCATED = 0x02, FLAG_AUTHORITATIVE = 0x04, FLAG_RESPONSE = 0x80 };
-
-static uint16_t read_u16(const uint8_t *p)
-{
-    return (uint16_t)(p[0] << 8 | p[1]);
-}
 
 static void write_u16(struct buf *out, uint16_t v)
 {
@@ -73,7 +70,7 @@ bool dns_asks_below(struct str message, struct str domain)
 
 bool dns_has_id(struct str message, uint16_t id)
 {
-    return message.n >= HEADER_BYTES && read_u16((const uint8_t *)message.p) == id;
+    return message.n >= HEADER_BYTES && get_be16((const uint8_t *)message.p) == id;
 }
 
 bool dns_is_conclusive(struct str response)
@@ -93,11 +90,11 @@ static size_t skip_name(const uint8_t *message, size_t n, size_t at)
 
 void dns_visit_addresses(uint8_t *response, size_t n, void (*visit)(struct in_addr *address, void *arg), void *arg)
 {
-    if (n < HEADER_BYTES || read_u16(response + 4) != 1) return;
+    if (n < HEADER_BYTES || get_be16(response + 4) != 1) return;
     size_t at = skip_name(response, n, HEADER_BYTES) + QUESTION_BYTES;
 
     while ((at = skip_name(response, n, at)) + RECORD_BYTES <= n) {
-        uint16_t type = read_u16(response + at), data_bytes = read_u16(response + at + RECORD_BYTES - 2);
+        uint16_t type = get_be16(response + at), data_bytes = get_be16(response + at + RECORD_BYTES - 2);
         at += RECORD_BYTES;
         if (at + data_bytes > n) return;
 
@@ -121,7 +118,7 @@ void dns_make_failure(uint8_t *response)
 struct str dns_question(struct str message)
 {
     const uint8_t *bytes = (const uint8_t *)message.p;
-    if (message.n < HEADER_BYTES || read_u16(bytes + 4) != 1) return (struct str){ 0 };
+    if (message.n < HEADER_BYTES || get_be16(bytes + 4) != 1) return (struct str){ 0 };
 
     size_t end = skip_name(bytes, message.n, HEADER_BYTES) + QUESTION_BYTES;
     if (end > message.n || end - HEADER_BYTES > DNS_QUESTION_BYTES) return (struct str){ 0 };
@@ -146,7 +143,7 @@ bool dns_is_truncated(struct str response)
 
 bool dns_has_answers(struct str response)
 {
-    return read_u16((const uint8_t *)response.p + ANSWER_COUNT_AT) > 0;
+    return get_be16((const uint8_t *)response.p + ANSWER_COUNT_AT) > 0;
 }
 
 void dns_write_empty(struct buf *out, struct str query, enum dns_empty kind)
@@ -203,14 +200,14 @@ void dns_write_again(struct buf *out, struct str query, struct str response, enu
 
     /* A client without EDNS must not get the OPT record, which a scheduler writes last. */
     bool has_edns = is_opt_record(query, records_at);
-    uint16_t n_additional = read_u16((const uint8_t *)response.p + ADDITIONAL_COUNT_AT);
+    uint16_t n_additional = get_be16((const uint8_t *)response.p + ADDITIONAL_COUNT_AT);
     bool may_have_opt = n_additional && response.n >= records_at + OPT_BYTES;
     if (!has_edns && may_have_opt && is_opt_record(response, response.n - OPT_BYTES)) {
         response.n -= OPT_BYTES;
         n_additional--;
     }
 
-    size_t offered = has_edns ? read_u16((const uint8_t *)query.p + records_at + 3) : 0;
+    size_t offered = has_edns ? get_be16((const uint8_t *)query.p + records_at + 3) : 0;
     if (transport == DNS_UDP && response.n > MIN_UDP_BYTES && response.n > offered) {
         dns_write_empty(out, query, DNS_USE_TCP);
         return;
@@ -235,6 +232,6 @@ void dns_write_framed(struct buf *out, struct str message)
 
 struct str dns_first_framed(const struct buf *input)
 {
-    if (input->len < DNS_FRAME_BYTES || input->len - DNS_FRAME_BYTES < read_u16(input->data)) return (struct str){ 0 };
-    return (struct str){ (const char *)input->data + DNS_FRAME_BYTES, read_u16(input->data) };
+    if (input->len < DNS_FRAME_BYTES || input->len - DNS_FRAME_BYTES < get_be16(input->data)) return (struct str){ 0 };
+    return (struct str){ (const char *)input->data + DNS_FRAME_BYTES, get_be16(input->data) };
 }

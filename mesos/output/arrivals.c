@@ -39,7 +39,7 @@ static int64_t to_ms(struct timespec t)
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-static int64_t wall_ms(void)
+int64_t wall_clock_ms(void)
 {
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
@@ -117,7 +117,7 @@ static int put_file(int sandbox, const char *name, const struct buf *text)
 static bool replace_notes(struct ledger *l, int sandbox, struct output_times *times)
 {
     struct buf text = { 0 };
-    output_times_write(&text, times, wall_ms());
+    output_times_write(&text, times, wall_clock_ms());
     int fd = put_file(sandbox, l->stream.times_name, &text);
     if (fd >= 0) {
         close_file(l);
@@ -205,7 +205,7 @@ static bool begin_file(struct ledger *l, int sandbox, int stream, int64_t size)
 /* After a failure the stream still counts as changed, so the next note covers this change too. */
 static void note_stream(struct ledger *l, int sandbox, int stream)
 {
-    int64_t began_ms = wall_ms();
+    int64_t began_ms = wall_clock_ms();
     struct stat st;
     if (fstat(stream, &st) != 0) return;
 
@@ -217,7 +217,7 @@ static void note_stream(struct ledger *l, int sandbox, int stream)
     if (l->fd < 0 && !begin_file(l, sandbox, stream, st.st_size)) return;
 
     /* The time of the file is that of its last write, unless the job has set it. */
-    int64_t now_ms = wall_ms();
+    int64_t now_ms = wall_clock_ms();
     struct output_note note = { .first_ms = MIN(l->quiet_ms, now_ms), .size = st.st_size };
     note.last_ms = MIN(to_ms(st.st_mtim) + CLOCK_TICK_MS, now_ms);
     if (note.last_ms < note.first_ms) note.last_ms = now_ms;
@@ -281,7 +281,7 @@ void arrivals_adopt(struct arrivals *a, const struct streams *s, const char *san
 
 bool arrivals_look(struct arrivals *a)
 {
-    int64_t now_ms = wall_ms();
+    int64_t now_ms = wall_clock_ms();
     bool has_changed = false;
     for (struct ledger *l = a->v; l && l < a->v + a->n; l++) {
         struct stat st;

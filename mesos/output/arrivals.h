@@ -22,4 +22,6 @@ bool arrivals_look(struct arrivals *a);
 void arrivals_note(struct arrivals *a);
 void arrivals_release(struct arrivals *a);
 
+int64_t wall_clock_ms(void);
+
 #endif

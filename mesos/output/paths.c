@@ -5,7 +5,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +12,16 @@
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+struct path path_format(const char *format, ...)
+{
+    struct path path;
+    va_list ap;
+    va_start(ap, format);
+    if (vsnprintf(path.text, sizeof(path.text), format, ap) >= PATH_MAX) path.text[0] = 0;
+    va_end(ap);
+    return path;
+}
 
 int path_open_beneath(int directory, const char *path, int flags)
 {
@@ -86,6 +95,11 @@ bool path_make_parents(const char *path)
     }
     free(copy);
     return ok;
+}
+
+bool path_make_directory(const char *path)
+{
+    return path_make_parents(path) && (mkdir(path, 0755) == 0 || errno == EEXIST);
 }
 
 struct descriptor_path path_of_descriptor(int fd)

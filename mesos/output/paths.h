@@ -6,9 +6,16 @@
 
 #include <dirent.h>
 #include <glob.h>
+#include <limits.h>
 #include <sys/stat.h>
 
 #define MEGABYTE ((int64_t)1 << 20)
+
+struct path {
+    char text[PATH_MAX];
+};
+/* Empty if it is too long, so that a call with it fails. */
+struct path path_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Opens a path below `directory`. Follows no symbolic link and enters no mount, so it reaches no volume. Returns -1 on
  * failure. */
@@ -29,8 +36,9 @@ glob_t path_glob_volumes(const char *work_dir, const char *id_pattern);
 /* The element of gl_pathv with this path, or NULL. */
 char **path_glob_find(const glob_t *paths, const char *path);
 
-/* Creates the missing directories above an absolute path. */
+/* Create the missing directories above an absolute path, and the second also that itself. */
 bool path_make_parents(const char *path);
+bool path_make_directory(const char *path);
 
 /* A path that leads to an open file, whatever has happened to its names. */
 struct descriptor_path {

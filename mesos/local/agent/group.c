@@ -1,6 +1,7 @@
 #include "mesos/local/agent/group.h"
 
 #include "mesos/local/agent/container/container_options.h"
+#include "mesos/output/paths.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -158,12 +159,10 @@ bool group_await_network(struct group_member *m)
     m->wants_network = true;
     if (g->holder) return g->network_ready;
 
-    struct buf id = { 0 };
-    buf_addf(&id, "%s-network", g->id);
+    struct path id = path_format("%s-network", g->id);
     struct container_config config = holder_config(g);
-    config.id = buf_cstr(&id);
+    config.id = id.text;
     g->holder = container_start(&config);
-    buf_release(&id);
     return false;
 }
 

@@ -1,7 +1,9 @@
 #include "mesos/local/agent/machine_use.h"
 
 #include "mesos/local/agent/disk/inventory.h"
+#include "mesos/local/agent/process/cgroups.h"
 #include "mesos/local/agent/run.h"
+#include "mesos/output/arrivals.h"
 #include "mesos/output/paths.h"
 
 #include "core/json/write.h"
@@ -12,7 +14,6 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PROC_TEXT_BYTES = 4096 };
 enum { DISK_OF_DATA, DISK_OF_IMAGES, DISK_OF_SYSTEM, DISKS };
 
 struct disk {
@@ -22,10 +23,10 @@ struct disk {
 };
 
 struct machine_use {
-    struct timespec at;
+    int64_t at_ms;
     double cpu_secs; /* of all CPUs since the boot, without idle time */
     long cpus;
-    char meminfo[PROC_TEXT_BYTES];
+    char meminfo[KERNEL_FILE_BYTES];
     struct disk disks[DISKS];
 };
 
@@ -41,14 +42,6 @@ struct machine_use *machine_use_begin(struct runner *r, struct arena *a)
 
 /* ---------------- in the pool ---------------- */
 
-/* Reads the beginning of a file in /proc. The text is empty after a failure. */
-static void read_proc(const char *path, char text[static PROC_TEXT_BYTES])
-{
-    FILE *file = fopen(path, "re");
-    text[file ? fread(text, 1, PROC_TEXT_BYTES - 1, file) : 0] = 0;
-    if (file) (void)fclose(file);
-}
-
 /* The value of a line such as "MemTotal: 4096 kB"; 0 if there is none. */
 static int64_t proc_bytes(const char *text, const char *label)
 {
@@ -59,8 +52,8 @@ static int64_t proc_bytes(const char *text, const char *label)
 static double busy_cpu_secs(void)
 {
     enum { USER, NICE, SYSTEM, IDLE, IOWAIT, IRQ, SOFTIRQ, COLUMNS };
-    char text[PROC_TEXT_BYTES];
-    read_proc("/proc/stat", text);
+    char text[KERNEL_FILE_BYTES];
+    (void)kernel_file_read("/proc", "stat", text);
 
     double ticks = 0;
     char *at = text + strcspn(text, " ");
@@ -75,9 +68,8 @@ void memory_census_apportion(struct memory_census *census)
 {
     for (struct session_process *p = census->processes; p < census->processes + census->n; p++) {
         if (!p->memory_bytes) continue;
-        char path[sizeof("/proc/2147483647/smaps_rollup")], text[PROC_TEXT_BYTES];
-        (void)snprintf(path, sizeof(path), "/proc/%d/smaps_rollup", (int)p->pid);
-        read_proc(path, text);
+        char text[KERNEL_FILE_BYTES];
+        (void)process_file_read(p->pid, "smaps_rollup", text);
         int64_t bytes = proc_bytes(text, "Pss_Anon:") + proc_bytes(text, "Pss_Shmem:");
         if (bytes) p->memory_bytes = (uint64_t)bytes;
     }
@@ -107,10 +99,10 @@ static void measure_disks(struct disk *disks)
 
 void machine_use_measure(struct machine_use *m)
 {
-    clock_gettime(CLOCK_REALTIME, &m->at);
+    m->at_ms = wall_clock_ms();
     m->cpu_secs = busy_cpu_secs();
     m->cpus = sysconf(_SC_NPROCESSORS_ONLN);
-    read_proc("/proc/meminfo", m->meminfo);
+    (void)kernel_file_read("/proc", "meminfo", m->meminfo);
     measure_disks(m->disks);
 }
 
@@ -129,8 +121,8 @@ static int64_t used_memory_bytes(const char *meminfo)
 
 void machine_write_as_executor(double now_secs, struct buf *out)
 {
-    char meminfo[PROC_TEXT_BYTES];
-    read_proc("/proc/meminfo", meminfo);
+    char meminfo[KERNEL_FILE_BYTES];
+    (void)kernel_file_read("/proc", "meminfo", meminfo);
     json_begin_object_element(out);
     json_add_string_field(out, "executor_id", STR("(machine)"));
     json_begin_object_field(out, "statistics");
@@ -185,7 +177,7 @@ void machine_use_write(const struct machine_use *m, struct runner *r, const stru
                        bool names_images, struct buf *out)
 {
     json_begin_object(out);
-    json_add_int_field(out, "at", (int64_t)m->at.tv_sec * 1000 + m->at.tv_nsec / 1000000);
+    json_add_int_field(out, "at", m->at_ms);
     json_add_int_field(out, "cpuTotal", m->cpus);
     json_add_raw_field(out, "cpuSecs", "%.2f", m->cpu_secs);
     write_memory(m->meminfo, out);

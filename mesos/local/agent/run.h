@@ -121,8 +121,6 @@ bool run_has_executor(const struct run *run, const char *records);
 /* The time between the task's stop signal and SIGKILL, unless a kill names another. */
 int64_t run_grace_ms(const struct run *run);
 void run_kill_for_disk(struct run *run, const char *message);
-/* Appends a line to the task's stderr. */
-void run_complain(const struct run *run, const char *what, const char *detail);
 
 /* statistics.c: the session whose processes, and those of the sessions that it has started, count as the task's. */
 int run_session(struct run *run, const struct memory_census *census);

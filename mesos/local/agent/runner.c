@@ -4,6 +4,7 @@
 #include "mesos/local/agent/disk/task_store.h"
 #include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/local/agent/stop_order.h"
+#include "mesos/output/paths.h"
 #include "net/addr.h"
 
 #include <assert.h>
@@ -15,17 +16,13 @@
 
 int runner_new(const struct runner_config *c, struct runner **ret)
 {
+    if (!path_make_directory(c->work_dir)) return ERR_IO;
+
     struct runner *r = xcalloc(1, sizeof(*r));
-    assert(c->work_dir[0] == '/');
     r->config = *c;
     r->work_dir = xstrdup(c->work_dir);
     r->config.work_dir = r->work_dir;
     r->rng.state = c->seed ^ 0x72756e6e6572;
-    if (make_folders(r->work_dir)) {
-        free(r->work_dir);
-        free(r);
-        return ERR_IO;
-    }
     (void)http_client_new(c->loop, &r->client);
     engine_init(&r->engine, c->loop, c->guard, r->client, c->engine, r->work_dir);
     r->engine.is_server = c->is_server;

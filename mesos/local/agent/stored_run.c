@@ -2,7 +2,9 @@
 
 #include "core/base/text.h"
 #include "core/launch/names.h"
+#include "mesos/local/agent/process/cgroups.h"
 #include "mesos/local/agent/sandbox/files.h"
+#include "mesos/output/arrivals.h"
 #include "mesos/proto.h"
 
 #include <errno.h>
@@ -12,22 +14,6 @@
 #include <sys/param.h>
 #include <time.h>
 
-static int64_t wall_clock_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return now.tv_sec * INT64_C(1000) + now.tv_nsec / 1000000;
-}
-
-static const char *read_kernel_file(const char *path, struct buf *out)
-{
-    char line[1024] = "";
-    FILE *file = fopen(path, "re");
-    if (file && fgets(line, sizeof(line), file)) buf_adds(out, line);
-    if (file) (void)fclose(file);
-    return buf_cstr(out);
-}
-
 /* The kernel's id of this boot, and when process 1 has started: a machine may itself be a container. */
 static char *boot_id(void)
 {
@@ -35,14 +21,12 @@ static char *boot_id(void)
     if (*id) return id;
 
     enum { FIELDS_BEFORE_START_TIME = 20 }; /* from the end of the process's name */
-    struct buf kernel = { 0 }, init = { 0 };
-    struct str fields = str_c(strrchr(read_kernel_file("/proc/1/stat", &init), ')'));
+    char kernel[KERNEL_FILE_BYTES], init[KERNEL_FILE_BYTES];
+    struct str fields = str_c(strrchr(process_file_read(1, "stat", init), ')'));
     for (int i = 0; i < FIELDS_BEFORE_START_TIME && fields.n; i++) (void)str_cut(&fields, ' ');
     struct str start_time = fields.n ? str_cut(&fields, ' ') : STR("");
-    (void)snprintf(id, sizeof(id), "%.36s %.*s", read_kernel_file("/proc/sys/kernel/random/boot_id", &kernel),
+    (void)snprintf(id, sizeof(id), "%.36s %.*s", kernel_file_read("/proc/sys/kernel/random", "boot_id", kernel),
                    STR_ARG(start_time));
-    buf_release(&kernel);
-    buf_release(&init);
     return id;
 }
 

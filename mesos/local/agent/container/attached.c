@@ -1,6 +1,7 @@
 /* Runs a container under `start --attach`, a client that copies its output and exits with it. This is for an engine
  * without a daemon that could own the container, such as Podman. */
 #include "mesos/local/agent/container/container_impl.h"
+#include "mesos/output/paths.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -27,12 +28,7 @@ static void free_attached(uv_handle_t *poll)
 /* Podman 4 does not report a kill for lack of memory, but its monitor leaves a file where the client ran. */
 static bool has_oom_file(const struct attached *a)
 {
-    struct buf path = { 0 };
-    if (!a->client_directory) return false;
-    buf_addf(&path, "%s/oom", a->client_directory);
-    bool found = access(buf_cstr(&path), F_OK) == 0;
-    buf_release(&path);
-    return found;
+    return a->client_directory && access(path_format("%s/oom", a->client_directory).text, F_OK) == 0;
 }
 
 static void inspect(struct container *c, engine_callback *cb)

@@ -2,6 +2,7 @@
 
 #include "core/base/logline.h"
 #include "mesos/local/agent/container/port_files.h"
+#include "mesos/output/paths.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -41,12 +42,22 @@ static bool has_failed_to_launch(const struct container *c)
     return c->failure.len && !c->end.has_run && c->order == ORDER_RUN;
 }
 
+static void release_request(struct container_request *request)
+{
+    words_release(&request->preparation);
+    words_release(&request->options);
+    words_release(&request->arguments);
+    words_release(&request->client_env);
+    buf_release(&request->variables);
+}
+
 static void on_closed(uv_handle_t *handle)
 {
     struct container *c = handle->data;
     if (has_failed_to_launch(c)) c->end.failure = buf_cstr(&c->failure);
     c->config.on_end(&c->end, c->config.arg);
 
+    release_request(&c->request);
     buf_release(&c->failure);
     free(c->stop_signal);
     free(c->address);
@@ -307,15 +318,6 @@ static void on_created(const struct child_result *result, void *arg)
     c->driver->start(c);
 }
 
-static void release_request(struct container_request *request)
-{
-    words_release(&request->preparation);
-    words_release(&request->options);
-    words_release(&request->arguments);
-    words_release(&request->client_env);
-    buf_release(&request->variables);
-}
-
 static void create(struct container *c)
 {
     struct container_request *request = &c->request;
@@ -349,7 +351,6 @@ static void on_mounts_prepared(const struct child_result *result, void *arg)
     c->needs_careful_removal = result->status || *result->output;
     if (result->status) buf_addf(&c->failure, "Failed to prepare the container's mounts: %s", result->error);
     if (result->status || c->order != ORDER_RUN) {
-        release_request(&c->request);
         container_remove(c);
         return;
     }
@@ -381,7 +382,6 @@ static void on_prepared(const struct child_result *result, void *arg)
     struct container *c = arg;
     c->step = NULL;
     if (c->order != ORDER_RUN) {
-        release_request(&c->request);
         container_remove(c);
         return;
     }
@@ -405,8 +405,7 @@ static void begin_creation(struct container *c, const char *image_id)
         continue_creation(c);
         return;
     }
-    struct child_config call = engine_call(c->config.engine, c->request.preparation.v, on_prepared, c);
-    c->step = child_start(&call);
+    c->step = engine_run(c->config.engine, &c->request.preparation, ENGINE_TIMEOUT_MS, on_prepared, c);
 }
 
 static void on_image(const struct child_result *result, void *arg)
@@ -423,7 +422,6 @@ static void on_image(const struct child_result *result, void *arg)
         c->config.describe(cJSON_GetObjectItem(image, "Config"), &c->request, &c->failure, c->config.arg)) {
         begin_creation(c, id);
     } else {
-        release_request(&c->request);
         container_remove(c);
     }
     cJSON_Delete(image);
@@ -483,11 +481,8 @@ struct container *container_adopt(const struct container_config *config, const c
 
 struct container *container_start(const struct container_config *config)
 {
-    struct buf name = { 0 };
-    buf_addf(&name, "%s%s", config->engine->prefix, config->id);
-    struct container *c = container_new(config, buf_cstr(&name));
+    struct container *c = container_new(config, path_format("%s%s", config->engine->prefix, config->id).text);
     c->image = xstrdup(config->image);
-    buf_release(&name);
 
     if (config->engine->program)
         get_image(c);

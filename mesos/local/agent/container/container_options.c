@@ -371,13 +371,11 @@ static bool translate_docker(const struct translation *t)
     }
     if (as_role) {
         add_sandbox_user(t);
-        struct buf note = { 0 };
-        buf_addf(&note,
-                 "a %s runs this container as the job's role, or as nobody, because other users can reach one of "
-                 "its directories; a real agent runs it as the image's USER, or as root",
-                 t->run->config->is_server ? "server" : "trial");
-        run_complain(t->run, "mesos-local", buf_cstr(&note));
-        buf_release(&note);
+        sandbox_complain(&t->run->sandbox,
+                         "mesos-local: a %s runs this container as the job's role, or as nobody, because other users "
+                         "can reach one of "
+                         "its directories; a real agent runs it as the image's USER, or as root\n",
+                         t->run->config->is_server ? "server" : "trial");
     }
     if (t->is_confined && !as_role) confine_image_user(t);
     if (c->shell) {

@@ -1,5 +1,6 @@
 #include "mesos/local/agent/container/docker_exec.h"
 
+#include "core/base/endian.h"
 #include "mesos/local/agent/container/container_impl.h"
 
 #include <errno.h>
@@ -117,7 +118,7 @@ static void on_output(struct http_call *call, struct str part)
         part = (struct str){ part.p + n, part.n - n };
 
         if (e->head.len < FRAME_HEAD_BYTES) continue;
-        e->frame_bytes = frame_length(e->head.data);
+        e->frame_bytes = get_be32(e->head.data + FRAME_LENGTH_AT);
         buf_reset(&e->head);
     }
 }

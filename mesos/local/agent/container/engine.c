@@ -1,6 +1,7 @@
 #include "mesos/local/agent/container/engine.h"
 
 #include "core/base/limits.h"
+#include "mesos/output/paths.h"
 #include "scripts.gen.h"
 
 #include <assert.h>
@@ -63,20 +64,9 @@ static const char janitor_script[] =
 
 static const char image_script[] = SCRIPT_GUARDED_PULL SCRIPT_PULLED_IMAGES SCRIPT_GET_IMAGE;
 
-struct path {
-    char text[PATH_MAX];
-};
-
-static struct path in_work_dir(const struct engine *e, const char *directory, const char *name)
-{
-    struct path path;
-    (void)snprintf(path.text, sizeof(path.text), "%s/%s/%s", e->work_dir, directory, name);
-    return path;
-}
-
 static struct path link_path(const struct engine *e)
 {
-    return in_work_dir(e, ".", "engine");
+    return path_format("%s/engine", e->work_dir);
 }
 
 void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, struct http_client *client, const char *wanted,
@@ -116,6 +106,16 @@ struct child_config engine_call(const struct engine *e, char **argv, engine_call
                                   .arg = arg };
 }
 
+struct child *engine_run(const struct engine *e, struct words *argv, uint64_t timeout_ms, engine_callback *cb,
+                         void *arg)
+{
+    struct child_config c = engine_call(e, argv->v, cb, arg);
+    c.timeout_ms = timeout_ms;
+    struct child *child = child_start(&c);
+    words_release(argv);
+    return child;
+}
+
 /* The arguments with which leftovers.sh tells leftovers from the containers in use. */
 static void add_ownership(const struct engine *e, struct words *argv)
 {
@@ -136,10 +136,7 @@ struct child *engine_search(struct engine *e, engine_callback *cb, void *arg)
     else if (strcmp(e->wanted, "none") != 0)
         WORDS_ADD(&argv, e->wanted);
 
-    struct child_config c = engine_call(e, argv.v, cb, arg);
-    struct child *child = child_start(&c);
-    words_release(&argv);
-    return child;
+    return engine_run(e, &argv, ENGINE_TIMEOUT_MS, cb, arg);
 }
 
 bool engine_is_down(const struct engine *e)
@@ -167,11 +164,7 @@ struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg)
     e->n_sweeping = e->last_program[0] ? 0 : e->left.n;
     words_add_list(&argv, (const char *const *)e->left.v, e->n_sweeping);
 
-    struct child_config c = engine_call(e, argv.v, cb, arg);
-    c.timeout_ms = ENGINE_RESCUE_TIMEOUT_MS;
-    struct child *child = child_start(&c);
-    words_release(&argv);
-    return child;
+    return engine_run(e, &argv, ENGINE_RESCUE_TIMEOUT_MS, cb, arg);
 }
 
 struct child *engine_call_on_volumes(struct engine *e, const struct words *call, uint64_t timeout_ms,
@@ -182,11 +175,7 @@ struct child *engine_call_on_volumes(struct engine *e, const struct words *call,
     words_addf(&argv, LABEL "=%s", e->work_dir);
     words_add_list(&argv, (const char *const *)call->v, call->n);
 
-    struct child_config c = engine_call(e, argv.v, cb, arg);
-    c.timeout_ms = timeout_ms;
-    struct child *child = child_start(&c);
-    words_release(&argv);
-    return child;
+    return engine_run(e, &argv, timeout_ms, cb, arg);
 }
 
 void engine_swept(struct engine *e)
@@ -203,7 +192,7 @@ void engine_swept(struct engine *e)
 /* It needs no sync, since no container outlasts a crash of the machine. */
 static bool write_link(const struct engine *e, const char *program)
 {
-    struct path draft = in_work_dir(e, ".", "engine.new");
+    struct path draft = path_format("%s/engine.new", e->work_dir);
     (void)unlink(draft.text);
     return symlink(program, draft.text) == 0 && rename(draft.text, link_path(e).text) == 0;
 }
@@ -316,21 +305,17 @@ struct child *engine_get_image(struct engine *e, const struct image_request *req
     WORDS_ADD(&argv, modes[request->pull], logins ? logins : "", request->id ? request->id : "",
               request->keeper ? request->keeper : "", ENGINE_EMPTY_IMAGE);
 
-    struct child_config c = engine_call(e, argv.v, cb, arg);
-    c.timeout_ms = LIMIT_PULL_MS;
-    struct child *child = child_start(&c);
-    words_release(&argv);
-    return child;
+    return engine_run(e, &argv, LIMIT_PULL_MS, cb, arg);
 }
 
 void engine_record_pulls(const struct engine *e)
 {
-    (void)mkdir(in_work_dir(e, "images", "").text, 0700);
+    (void)mkdir(path_format("%s/images", e->work_dir).text, 0700);
 }
 
 void engine_touch_image(const struct engine *e, const char *id)
 {
-    (void)utimensat(AT_FDCWD, in_work_dir(e, "images", id).text, NULL, 0);
+    (void)utimensat(AT_FDCWD, path_format("%s/images/%s", e->work_dir, id).text, NULL, 0);
 }
 
 struct child *engine_prune_images(struct engine *e, int64_t delay_ms, int64_t short_delay_ms, uint32_t headroom,
@@ -343,11 +328,7 @@ struct child *engine_prune_images(struct engine *e, int64_t delay_ms, int64_t sh
     words_addf(&argv, "%lld", (long long)(short_delay_ms / 1000));
     words_addf(&argv, "%u", headroom);
 
-    struct child_config c = engine_call(e, argv.v, cb, arg);
-    c.timeout_ms = LIMIT_PULL_MS;
-    struct child *child = child_start(&c);
-    words_release(&argv);
-    return child;
+    return engine_run(e, &argv, LIMIT_PULL_MS, cb, arg);
 }
 
 /* A task inherits the limits of its agent. Podman's defaults can be higher than it may set. */

@@ -95,6 +95,9 @@ struct child *engine_get_image(struct engine *e, const struct image_request *req
                                engine_callback *cb, void *arg);
 /* The configuration of a call of the client, with a time limit. */
 struct child_config engine_call(const struct engine *e, char **argv, engine_callback *cb, void *arg);
+/* Starts such a call with this limit, and releases the words. */
+struct child *engine_run(const struct engine *e, struct words *argv, uint64_t timeout_ms, engine_callback *cb,
+                         void *arg);
 /* Appends `docker create` with the options that all containers have. */
 void engine_create_words(const struct engine *e, const char *name, bool is_detached, struct words *out);
 

@@ -1,6 +1,7 @@
 #include "mesos/local/agent/container/first_process.h"
 
 #include "mesos/local/agent/process/cgroups.h"
+#include "mesos/output/paths.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -27,9 +28,8 @@ enum answer first_process_open(struct first_process *p, pid_t pid, const char *c
     int fd = pidfd_open(pid, 0);
     if (fd < 0) return errno == ESRCH ? ANSWER_NO : ANSWER_UNKNOWN;
 
-    char process[sizeof("/proc/2147483647")], text[KERNEL_FILE_BYTES];
-    (void)snprintf(process, sizeof(process), "/proc/%d", (int)pid);
-    const char *cgroups = kernel_file_read(process, "cgroup", text);
+    char text[KERNEL_FILE_BYTES];
+    const char *cgroups = process_file_read(pid, "cgroup", text);
     if (!strstr(cgroups, container_id)) {
         close(fd);
         return *cgroups ? ANSWER_NO : ANSWER_UNKNOWN;
@@ -59,15 +59,12 @@ void first_process_widen_output(pid_t pid)
 {
     for (int stream = STDOUT_FILENO; stream <= STDERR_FILENO; stream++) {
         /* The process chooses what its descriptors lead to, so only a pipe is really opened. */
-        char path[64];
-        (void)snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)pid, stream);
-        int handle = open(path, O_PATH | O_CLOEXEC);
+        int handle = open(path_format("/proc/%d/fd/%d", (int)pid, stream).text, O_PATH | O_CLOEXEC);
         if (handle < 0) continue;
 
         struct stat file;
         bool is_pipe = fstat(handle, &file) == 0 && S_ISFIFO(file.st_mode);
-        (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", handle);
-        int fd = is_pipe ? open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+        int fd = is_pipe ? open(path_of_descriptor(handle).text, O_WRONLY | O_NONBLOCK | O_CLOEXEC) : -1;
         close(handle);
         if (fd < 0) continue;
 

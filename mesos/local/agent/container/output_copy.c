@@ -1,5 +1,6 @@
 #include "mesos/local/agent/container/output_copy.h"
 
+#include "core/base/endian.h"
 #include "core/base/logline.h"
 
 #include <assert.h>
@@ -7,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum frame_kind { FRAME_STDOUT = 1, FRAME_STDERR, FRAME_ERROR };
+enum frame_kind { FRAME_STDOUT = 1, FRAME_STDERR };
 enum { FRAME_BYTES = 2 << 20, LINE_PART_BYTES = 16 << 10 };
 
 #define NS_PER_SECOND INT64_C(1000000000)
@@ -17,11 +18,6 @@ enum { DISORDER_SECONDS = 60 };
 /* More than the 32 MB of a log can have. */
 enum { TOO_MANY_RECORDS = 1 << 21 };
 enum { MAX_WIDENINGS = 12 };
-
-uint32_t frame_length(const uint8_t head[FRAME_HEAD_BYTES])
-{
-    return (uint32_t)head[4] << 24 | (uint32_t)head[5] << 16 | (uint32_t)head[6] << 8 | head[7];
-}
 
 /* Removes the time from the beginning of a message. Returns 0 if it has none. */
 static int64_t take_time_ns(struct str *message)
@@ -73,7 +69,7 @@ static bool take_frames(struct output_copy *o)
     size_t at = 0;
     while (o->input.len - at >= FRAME_HEAD_BYTES) {
         const uint8_t *head = o->input.data + at;
-        uint32_t n = frame_length(head);
+        uint32_t n = get_be32(head + FRAME_LENGTH_AT);
         if ((head[0] != FRAME_STDOUT && head[0] != FRAME_STDERR) || n > FRAME_BYTES) return false;
         if (o->input.len - at - FRAME_HEAD_BYTES < n) break;
 

@@ -16,8 +16,7 @@
 enum { OUTPUT_STREAMS = 2 }; /* stdout, then stderr */
 
 /* Docker sends output in frames. Each has its kind, three zeroes, its length in four bytes, and its content. */
-enum { FRAME_HEAD_BYTES = 8 };
-uint32_t frame_length(const uint8_t head[FRAME_HEAD_BYTES]);
+enum { FRAME_LENGTH_AT = 4, FRAME_HEAD_BYTES = 8 };
 
 /* The last message of a stream that has been copied. A zeroed position precedes all. */
 struct output_position {

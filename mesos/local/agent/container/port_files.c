@@ -2,6 +2,7 @@
 
 #include "core/base/logline.h"
 #include "mesos/local/agent/container/container_impl.h"
+#include "mesos/output/paths.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -36,33 +37,25 @@ static bool replace_file(const char *path, const struct buf *text)
 
 void port_file_write(const char *name, pid_t pid, const char *address, const cJSON *ports)
 {
-    struct buf text = { 0 }, path = { 0 };
+    struct buf text = { 0 };
     for (const cJSON *port = cJSON_IsObject(ports) && *address ? ports->child : NULL; port; port = port->next)
         add_lines(&text, pid, address, port);
 
-    buf_addf(&path, DIRECTORY "/%s", name);
-    if (text.len && !replace_file(buf_cstr(&path), &text))
+    if (text.len && !replace_file(path_format(DIRECTORY "/%s", name).text, &text))
         logline(LOG_WARN, "ports-not-written", "name=%s error=%s", name, log_value(str_c(strerror(errno))).text);
-    buf_release(&path);
     buf_release(&text);
 }
 
 void port_file_remove(const char *name)
 {
-    struct buf path = { 0 };
-    buf_addf(&path, DIRECTORY "/%s", name);
-    (void)unlink(buf_cstr(&path));
-    buf_release(&path);
+    (void)unlink(path_format(DIRECTORY "/%s", name).text);
 }
 
 void port_files_keep(const struct words *names)
 {
     DIR *directory = opendir(DIRECTORY);
     if (!directory) return;
-    for (const struct dirent *entry; (entry = readdir(directory));) {
-        bool stays = entry->d_name[0] == '.';
-        for (size_t i = 0; i < names->n && !stays; i++) stays = strcmp(names->v[i], entry->d_name) == 0;
-        if (!stays) port_file_remove(entry->d_name);
-    }
+    for (const char *name; (name = path_next_name(directory));)
+        if (!words_have(names, name)) port_file_remove(name);
     closedir(directory);
 }

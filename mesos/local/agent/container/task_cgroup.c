@@ -2,6 +2,7 @@
 
 #include "core/base/logline.h"
 #include "mesos/local/agent/process/cgroups.h"
+#include "mesos/output/paths.h"
 #include "scripts.gen.h"
 
 #include <glob.h>
@@ -48,10 +49,8 @@ char *task_cgroup_find(const struct run *run)
 
     char *found = NULL;
     for (size_t i = 0; i < names.n && !found; i++) {
-        struct buf path = { 0 };
-        buf_addf(&path, "%s/%s", run->config->cgroup_root, names.v[i]);
-        if (access(buf_cstr(&path), F_OK) == 0) found = xstrdup(buf_cstr(&path));
-        buf_release(&path);
+        struct path path = path_format("%s/%s", run->config->cgroup_root, names.v[i]);
+        if (access(path.text, F_OK) == 0) found = xstrdup(path.text);
     }
     words_release(&names);
     return found;
@@ -71,9 +70,7 @@ static void remove_cgroups(struct runner *r, const struct words *paths)
     struct words argv = { 0 };
     add_call(runner_config(r), "remove_cgroups", &argv);
     for (size_t i = 0; i < paths->n; i++) WORDS_ADD(&argv, strrchr(paths->v[i], '/') + 1);
-    struct child_config call = engine_call(runner_engine(r), argv.v, on_removed, NULL);
-    (void)child_start(&call);
-    words_release(&argv);
+    (void)engine_run(runner_engine(r), &argv, ENGINE_TIMEOUT_MS, on_removed, NULL);
 }
 
 void task_cgroup_remove(const struct run *run)
@@ -86,10 +83,9 @@ void task_cgroup_remove(const struct run *run)
 void task_cgroups_sweep(struct runner *r)
 {
     if (!has_task_cgroups(runner_config(r))) return;
-    struct buf pattern = { 0 };
     glob_t all = { 0 };
-    buf_addf(&pattern, "%s/{task-*,*-task_*" SLICE "}", runner_config(r)->cgroup_root);
-    (void)glob(buf_cstr(&pattern), GLOB_BRACE, NULL, &all);
+    struct path pattern = path_format("%s/{task-*,*-task_*" SLICE "}", runner_config(r)->cgroup_root);
+    (void)glob(pattern.text, GLOB_BRACE, NULL, &all);
 
     struct words unused = { 0 };
     for (size_t i = 0; i < all.gl_pathc; i++) {
@@ -100,5 +96,4 @@ void task_cgroups_sweep(struct runner *r)
     remove_cgroups(r, &unused);
     words_release(&unused);
     globfree(&all);
-    buf_release(&pattern);
 }

@@ -35,13 +35,6 @@ static bool lacks_headroom(const struct runner_config *config)
     return (double)fs.f_bavail < (double)fs.f_blocks * share || (double)fs.f_favail < (double)fs.f_files * share;
 }
 
-static bool is_running(const struct search *s, const char *records)
-{
-    for (size_t i = 0; i < s->running.n; i++)
-        if (strcmp(s->running.v[i], records) == 0) return true;
-    return false;
-}
-
 static int oldest_first(const void *a, const void *b)
 {
     const struct terminated *x = a, *y = b;
@@ -59,7 +52,7 @@ static void add_old_sandboxes(struct search *s)
         struct stat st;
         const char *sandboxes = found.gl_pathv[i];
         const char *records = arena_strf(&a, "%s/meta%s", work_dir, sandboxes + strlen(work_dir)).p;
-        if (lstat(sandboxes, &st) == 0 && !is_running(s, records))
+        if (lstat(sandboxes, &st) == 0 && !words_have(&s->running, records))
             list[n++] = (struct terminated){ sandboxes, records, (int64_t)(s->began - st.st_mtime) * 1000 };
     }
     qsort(list, n, sizeof(*list), oldest_first);

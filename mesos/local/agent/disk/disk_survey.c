@@ -101,7 +101,7 @@ static void judge(struct run *run, const char *excess)
     run->was_warned_of_disk = true;
     logline(LOG_WARN, "disk-exceeded", "job=%s message=%s", log_value(str_c(run->info->name)).text,
             log_value(str_c(excess)).text);
-    run_complain(run, "mesos-local: a real agent would kill this task", excess);
+    sandbox_complain(&run->sandbox, "mesos-local: a real agent would kill this task: %s\n", excess);
 }
 
 /* A container is not killed for its files, so the operator must hear of the worst one. */

@@ -33,11 +33,8 @@ void inventory_refresh(struct inventory *v, struct runner *r, engine_callback *c
     for (const struct run *run = runner_runs(r); run; run = run->next)
         if (run_is_running(run)) words_addf(&argv, "--exclude=%s", run_container_id(run));
 
-    struct child_config c = engine_call(engine, argv.v, cb, arg);
-    c.timeout_ms = TIMEOUT_MS;
     v->began_ms = uv_now(engine->loop);
-    v->child = child_start(&c);
-    words_release(&argv);
+    v->child = engine_run(engine, &argv, TIMEOUT_MS, cb, arg);
 }
 
 void inventory_take(struct inventory *v, const struct child_result *result, uint64_t now_ms)

@@ -4,6 +4,7 @@
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/agent/disk/storage.h"
 #include "mesos/local/agent/disk/volumes.h"
+#include "mesos/output/paths.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -163,7 +164,7 @@ static bool host_source(struct mounting *m, const char *path, bool is_read_only,
     }
     /* Docker creates a missing directory, and Mesos does not. */
     if (!exists && task_info_is_docker(m->run->info) && snprintf(source, PATH_MAX, "%s", path) < PATH_MAX)
-        exists = make_folders(source) == 0;
+        exists = path_make_directory(source);
     if (!exists) buf_addf(m->err_text, "Path '%s' in HOST_PATH volume does not exist", path);
     return exists;
 }
@@ -171,12 +172,11 @@ static bool host_source(struct mounting *m, const char *path, bool is_read_only,
 /* Makes a hard link to an open file, where the task cannot replace it. */
 static bool pin_file(const struct mounting *m, int fd, char source[PATH_MAX])
 {
-    char self[sizeof("/proc/self/fd/2147483647")], name[sizeof("18446744073709551615")];
-    (void)snprintf(self, sizeof(self), "/proc/self/fd/%d", fd);
+    char name[sizeof("18446744073709551615")];
     (void)snprintf(name, sizeof(name), "%zu", m->out->n);
     char *directory = sandbox_private_directory(&m->run->sandbox);
-    bool ok =
-        directory && join(source, directory, name) && linkat(AT_FDCWD, self, AT_FDCWD, source, AT_SYMLINK_FOLLOW) == 0;
+    bool ok = directory && join(source, directory, name) &&
+              linkat(AT_FDCWD, path_of_descriptor(fd).text, AT_FDCWD, source, AT_SYMLINK_FOLLOW) == 0;
     free(directory);
     return ok;
 }

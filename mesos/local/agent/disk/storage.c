@@ -3,6 +3,7 @@
 #include "mesos/local/agent/network/own_hosts.h"
 
 #include "core/launch/shared_storage.h"
+#include "mesos/output/paths.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -62,7 +63,8 @@ static bool prepare_bind(const struct run *run, const Mesos__Volume *v, const ch
     /* Some systems give users no namespaces. A task that runs as our own user can follow a link instead. */
     if (!run->config->switch_user && !own_hosts_are_possible()) {
         if (v->mode == MESOS__VOLUME__MODE__RO)
-            run_complain(run, "mesos-local", "without user namespaces, a command can write its read-only \"storage\"");
+            sandbox_complain(&run->sandbox, "mesos-local: %s\n",
+                             "without user namespaces, a command can write its read-only \"storage\"");
         return symlink(v->host_path, target) == 0;
     }
 
@@ -76,10 +78,8 @@ bool storage_prepare_binds(const struct run *run, struct words *binds)
     bool ok = true;
     for (size_t i = 0; ok && c && i < c->n_volumes; i++) {
         if (!is_host_path(c->volumes[i])) continue;
-        struct buf target = { 0 };
-        buf_addf(&target, "%s/%s", run->sandbox.path, c->volumes[i]->container_path);
-        ok = prepare_bind(run, c->volumes[i], buf_cstr(&target), binds);
-        buf_release(&target);
+        struct path target = path_format("%s/%s", run->sandbox.path, c->volumes[i]->container_path);
+        ok = prepare_bind(run, c->volumes[i], target.text, binds);
     }
     return ok;
 }

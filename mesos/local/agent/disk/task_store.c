@@ -27,15 +27,9 @@ struct head {
     uint32_t length, checksum;
 };
 
-struct path {
-    char text[PATH_MAX];
-};
-
 static struct path path_of(const char *work_dir, const char *task_id)
 {
-    struct path path;
-    (void)snprintf(path.text, sizeof(path.text), "%s/" DIRECTORY "/%s", work_dir, task_id);
-    return path;
+    return path_format("%s/" DIRECTORY "/%s", work_dir, task_id);
 }
 
 /* ---------------- writing ---------------- */
@@ -79,8 +73,7 @@ bool task_store_write(const char *work_dir, struct stored_task task)
     add_message(&bytes, &task.launch->base);
 
     (void)mkdir(path_of(work_dir, "").text, 0700);
-    struct path draft;
-    (void)snprintf(draft.text, sizeof(draft.text), "%s/" DRAFT, work_dir);
+    struct path draft = path_format("%s/" DRAFT, work_dir);
     return write_file(draft.text, O_CREAT | O_TRUNC, &bytes) &&
            rename(draft.text, path_of(work_dir, task.launch->info->task_id->value).text) == 0;
 }

@@ -261,10 +261,8 @@ struct upkeep *upkeep_new(struct runner *r)
     records_recover(r);
 
     /* See container/volume_calls.sh. */
-    struct buf unrescued = { 0 };
-    buf_addf(&unrescued, "%s/unrescued", u->config->work_dir);
-    if (access(buf_cstr(&unrescued), F_OK) == 0) u->rescue_ms = uv_now(u->config->loop);
-    buf_release(&unrescued);
+    if (access(path_format("%s/unrescued", u->config->work_dir).text, F_OK) == 0)
+        u->rescue_ms = uv_now(u->config->loop);
 
     if (u->config->image_gc_delay_ms) engine_record_pulls(runner_engine(r));
     tend_engine(u, uv_now(u->config->loop));

@@ -128,7 +128,7 @@ static bool sync_directory(const char *path)
 /* The directories above may be new too. */
 static bool write_files(const char *work_dir, const struct pending *p, struct arena *a)
 {
-    return make_folders(volumes_path(work_dir, p->agent, "roles", a)) == 0 &&
+    return path_make_directory(volumes_path(work_dir, p->agent, "roles", a)) &&
            replace_file(volumes_path(work_dir, p->agent, COPY, a), &p->file, a) &&
            replace_file(volumes_path(work_dir, p->agent, CHECKPOINT, a), &p->file, a) &&
            sync_directory(volumes_path(work_dir, p->agent, ".", a)) &&

@@ -3,6 +3,7 @@
 #include "mesos/local/agent/container/container_options.h"
 
 #include "core/base/err.h"
+#include "mesos/output/paths.h"
 
 #include <errno.h>
 #include <ftw.h>
@@ -80,7 +81,7 @@ static bool exists(const char *path)
 static bool make_parent(const char *path, mode_t mode)
 {
     char *parent = xstrndup(path, (size_t)(strrchr(path, '/') - path));
-    bool ok = make_folders(parent) == 0 && chmod(parent, mode) == 0;
+    bool ok = path_make_directory(parent) && chmod(parent, mode) == 0;
     free(parent);
     return ok;
 }
@@ -109,11 +110,7 @@ static bool make_sealed(const char *sealed, const char *path)
     struct stat st;
     if (lstat(path, &st) == 0) return true;
 
-    struct buf target = { 0 };
-    buf_addf(&target, "../../sealed%s", strrchr(sealed, '/'));
-    bool ok = make_parent(path, 0755) && symlink(buf_cstr(&target), path) == 0;
-    buf_release(&target);
-    return ok;
+    return make_parent(path, 0755) && symlink(path_format("../../sealed%s", strrchr(sealed, '/')).text, path) == 0;
 }
 
 /* Of the task for which a volume is unsealed. nftw() passes no argument. */
@@ -240,7 +237,7 @@ bool volumes_record_container(const struct run *run, struct buf *err_text)
     for (size_t i = 0; ok && i < run->info->n_resources; i++) {
         const Mesos__Resource *r = run->info->resources[i];
         if (is_volume(r))
-            ok = make_folders(mounted_path(run->config->work_dir, task_agent_number(run->task), r, &a)) == 0;
+            ok = path_make_directory(mounted_path(run->config->work_dir, task_agent_number(run->task), r, &a));
     }
     if (!ok) buf_addf(err_text, "Failed to record the use of a persistent volume: %s", strerror(errno));
     arena_release(&a);
@@ -255,7 +252,7 @@ enum { NEW_MODE = 0750 };
 static bool make_volume(char *path)
 {
     if (exists(path)) return true;
-    return make_folders(path) == 0 && chmod(path, NEW_MODE) == 0;
+    return path_make_directory(path) && chmod(path, NEW_MODE) == 0;
 }
 
 /* A Docker task keeps the owner that its image has given the volume, as under admin/packaging/mesos/docker-wrapper.sh.

@@ -2,6 +2,7 @@
 
 #include "mesos/local/agent/container/container.h"
 #include "mesos/local/agent/container/container_options.h"
+#include "mesos/output/paths.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -160,11 +161,8 @@ static int listen_in(const char *directory)
 
 void gateway_add_program(const char *program, struct words *options)
 {
-    struct buf libraries = { 0 };
-    buf_addf(&libraries, "%.*s/../lib", (int)(strrchr(program, '/') - program), program);
-    if (access(buf_cstr(&libraries), F_OK) == 0)
-        words_addf(options, "--volume=%s:" LIBRARIES ":ro", buf_cstr(&libraries));
-    buf_release(&libraries);
+    struct path libraries = path_format("%.*s/../lib", (int)(strrchr(program, '/') - program), program);
+    if (access(libraries.text, F_OK) == 0) words_addf(options, "--volume=%s:" LIBRARIES ":ro", libraries.text);
 
     options_host_files(options, false);
     if (access("/etc/ld.so.cache", F_OK) == 0) WORDS_ADD(options, "--volume=/etc/ld.so.cache:/etc/ld.so.cache:ro");
@@ -206,9 +204,8 @@ static void on_end(const struct container_end *end, void *arg)
 /* Reads the name of the container that the last mesos-local has left in the directory, if this one may adopt it. */
 static bool find_container(const struct gateway *g, char name[static NAME_MAX])
 {
-    char link[PATH_MAX];
-    (void)snprintf(link, sizeof(link), "%s/" CONTAINER_LINK, g->directory.path);
-    return g->engine->is_adopting && readlink(link, name, NAME_MAX - 1) > 0 && container_name_is_valid(name);
+    struct path link = path_format("%s/" CONTAINER_LINK, g->directory.path);
+    return g->engine->is_adopting && readlink(link.text, name, NAME_MAX - 1) > 0 && container_name_is_valid(name);
 }
 
 /* Replaces the directory with a new one. An old container may still be running with the old one mounted, and would
@@ -238,12 +235,10 @@ static void start_container(struct gateway *g, const char *id, const char *adopt
     }
 
     /* Each container gets a new name, since the engine may still have the last one. */
-    char link[PATH_MAX], name[NAME_MAX];
-    (void)snprintf(link, sizeof(link), "%s/" CONTAINER_LINK, g->directory.path);
-    (void)snprintf(name, sizeof(name), "%s-%llx", id, (unsigned long long)uv_hrtime());
-    config.id = name;
+    struct path name = path_format("%s-%llx", id, (unsigned long long)uv_hrtime());
+    config.id = name.text;
     g->container = container_start(&config);
-    (void)!symlink(container_name(g->container), link);
+    (void)!symlink(container_name(g->container), path_format("%s/" CONTAINER_LINK, g->directory.path).text);
 }
 
 struct gateway *gateway_start(struct engine *engine, const char *id)
@@ -252,13 +247,11 @@ struct gateway *gateway_start(struct engine *engine, const char *id)
     *g = (struct gateway){ .engine = engine, .listener = -1, .connection = -1 };
 
     /* The directory is private, since mesos-local trusts whoever connects. */
-    struct buf path = { 0 };
-    buf_addf(&path, "%s/%s", engine->work_dir, id);
-    g->directory.path = sandbox_private_directory(&(struct sandbox){ .path = (char *)buf_cstr(&path) });
+    struct path path = path_format("%s/%s", engine->work_dir, id);
+    g->directory.path = sandbox_private_directory(&(struct sandbox){ .path = path.text });
     char name[NAME_MAX] = "";
     bool adopts = g->directory.path && find_container(g, name);
     if (adopts || (g->directory.path && renew_directory(g->directory.path))) g->listener = listen_in(g->directory.path);
-    buf_release(&path);
     if (g->listener < 0) {
         buf_addf(&g->failure, "cannot create a socket in %s", engine->work_dir);
         g->state = GATEWAY_ENDED;

@@ -7,6 +7,7 @@
 #include "mesos/local/agent/network/host_table.h"
 #include "mesos/local/agent/network/own_hosts.h"
 #include "mesos/names/keeper.h"
+#include "mesos/output/paths.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -65,25 +66,17 @@ struct names {
 
 static void complain(const struct named_task *t, const char *why)
 {
-    int fd = sandbox_open_output(t->c.sandbox, "stderr");
-    if (fd < 0) return;
-    dprintf(fd, "mesos-local: this task cannot call other jobs by name: %s\n", why);
-    close(fd);
+    sandbox_complain(t->c.sandbox, "mesos-local: this task cannot call other jobs by name: %s\n", why);
 }
 
 /* ---------------- what a task asks for ---------------- */
-
-static bool is_parameter(const Mesos__Parameter *p, const char *key)
-{
-    return strcmp(p->key, key) == 0;
-}
 
 static void take_docker_request(struct named_task *t, Mesos__ContainerInfo__DockerInfo *d)
 {
     /* The scheduler's parameters come last, and a job with `dns` or `dns-search` of its own gets none. */
     size_t at = d->n_parameters;
-    while (at > 0 && is_parameter(d->parameters[at - 1], "dns-search")) at--;
-    if (at == 0 || !is_parameter(d->parameters[at - 1], "dns")) return;
+    while (at > 0 && strcmp(d->parameters[at - 1]->key, "dns-search") == 0) at--;
+    if (at == 0 || strcmp(d->parameters[at - 1]->key, "dns") != 0) return;
     if (strcmp(d->parameters[at - 1]->value, t->c.agent_address) != 0) return;
 
     t->wants_names = true;
@@ -193,7 +186,7 @@ static void add_hosts_of_job(const Mesos__TaskInfo *info, struct buf *out)
 {
     const Mesos__ContainerInfo__DockerInfo *d = info->container->docker;
     for (size_t i = 0; d && i < d->n_parameters; i++) {
-        if (!is_parameter(d->parameters[i], "add-host")) continue;
+        if (strcmp(d->parameters[i]->key, "add-host") != 0) continue;
         struct str address = str_c(d->parameters[i]->value), name = str_cut(&address, ':');
         if (str_eq(address, STR("host-gateway"))) address = STR("127.0.0.1");
         buf_addf(out, "%.*s %.*s\n", STR_ARG(address), STR_ARG(name));
@@ -204,17 +197,17 @@ static void tick_now(struct names *n);
 
 static void create_hosts_file(struct named_task *t)
 {
-    struct buf text = { 0 }, path = { 0 };
+    struct buf text = { 0 };
     int fd = open("/etc/hosts", O_RDONLY | O_CLOEXEC);
     if (fd >= 0) (void)files_read(fd, 0, HOSTS_BYTES, &text, &(uint64_t){ 0 });
     buf_addc(&text, '\n');
     add_hosts_of_job(t->c.info, &text);
 
     char *directory = sandbox_private_directory(t->c.sandbox);
-    if (directory) buf_addf(&path, "%s/hosts", directory);
-    fd = open(buf_cstr(&path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    struct path path = directory ? path_format("%s/hosts", directory) : (struct path){ "" };
+    fd = open(path.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     if (fd >= 0 && fchmod(fd, 0644) == 0 && write(fd, text.data, text.len) == (ssize_t)text.len) {
-        t->hosts_file = xstrdup(buf_cstr(&path));
+        t->hosts_file = xstrdup(path.text);
         t->hosts_at = text.len;
         update_hosts_file(t);
         tick_now(t->names);
@@ -224,7 +217,6 @@ static void create_hosts_file(struct named_task *t)
 
     if (fd >= 0) close(fd);
     free(directory);
-    buf_release(&path);
     buf_release(&text);
 }
 
@@ -406,13 +398,10 @@ void names_resume(struct named_task *t, const Mesos__Stored__Names *stored)
     }
     if (!stored->hosts_at) return;
 
-    struct buf path = { 0 };
-    buf_addf(&path, "%s.private/hosts", t->c.sandbox->path);
-    t->hosts_file = xstrdup(buf_cstr(&path));
+    t->hosts_file = xstrdup(path_format("%s.private/hosts", t->c.sandbox->path).text);
     t->hosts_at = stored->hosts_at;
     int fd = open(t->hosts_file, O_RDONLY | O_CLOEXEC);
     if (fd >= 0) (void)files_read(fd, t->hosts_at, HOSTS_BYTES, &t->written, &(uint64_t){ 0 });
-    buf_release(&path);
 }
 
 void names_leave(struct named_task *t)

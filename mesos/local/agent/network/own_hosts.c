@@ -1,6 +1,7 @@
 #include "mesos/local/agent/network/own_hosts.h"
 
 #include "mesos/local/agent/process/cgroups.h"
+#include "mesos/output/paths.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -53,9 +54,7 @@ static bool mount_bind(char *const bind[BIND_WORDS])
     /* The task's user owns the sandbox, and could replace the mount point by a link. */
     int fd = open(bind[BIND_NAME], O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0) return false;
-    char target[sizeof("/proc/self/fd/2147483647")];
-    (void)snprintf(target, sizeof(target), "/proc/self/fd/%d", fd);
-    bool ok = mount(source, target, NULL, MS_BIND, NULL) == 0;
+    bool ok = mount(source, path_of_descriptor(fd).text, NULL, MS_BIND, NULL) == 0;
     close(fd);
     return ok;
 }

@@ -1,5 +1,7 @@
 #include "mesos/local/agent/process/cgroups.h"
 
+#include "mesos/output/paths.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -15,9 +17,7 @@ enum { CPU_PERIOD_US = 100000, WEIGHT_PER_CPU = 100, MAX_WEIGHT = 10000 };
 
 int kernel_file_open(const char *directory, const char *name, int flags)
 {
-    char path[PATH_MAX];
-    if (snprintf(path, sizeof(path), "%s/%s", directory, name) >= PATH_MAX) return -1;
-    return open(path, flags | O_CLOEXEC);
+    return open(path_format("%s/%s", directory, name).text, flags | O_CLOEXEC);
 }
 
 bool kernel_file_write(const char *directory, const char *name, const char *format, ...)
@@ -40,6 +40,11 @@ const char *kernel_file_read(const char *directory, const char *name, char text[
     if (fd >= 0) close(fd);
     text[n > 0 ? n : 0] = 0;
     return text;
+}
+
+const char *process_file_read(pid_t pid, const char *name, char text[static KERNEL_FILE_BYTES])
+{
+    return kernel_file_read(path_format("/proc/%d", (int)pid).text, name, text);
 }
 
 /* ---------------- the cgroup of mesos-local ---------------- */
@@ -73,16 +78,13 @@ static bool is_alone_in(const char *cgroup)
 /* Leaves the root first, because only a cgroup without processes can give controllers to its children. */
 static bool enable_controllers(const char *root)
 {
-    struct buf path = { 0 };
-    buf_addf(&path, "%s/agent", root);
-    const char *agent = buf_cstr(&path);
-    bool ok = (mkdir(agent, 0755) == 0 || errno == EEXIST) && cgroup_enter(agent) &&
+    struct path agent = path_format("%s/agent", root);
+    bool ok = (mkdir(agent.text, 0755) == 0 || errno == EEXIST) && cgroup_enter(agent.text) &&
               kernel_file_write(root, "cgroup.subtree_control", "+memory +pids");
 
     /* The CPU controller is optional. The agent keeps the weight of one CPU: with more, a backup would starve
      * commands. */
     if (ok) (void)kernel_file_write(root, "cgroup.subtree_control", "+cpu");
-    buf_release(&path);
     return ok;
 }
 

@@ -11,6 +11,8 @@
 
 #include "mesos/local/agent/process/task_limits.h"
 
+#include <sys/types.h>
+
 #define CGROUPS_MOUNT "/sys/fs/cgroup"
 enum { KERNEL_FILE_BYTES = 8192 };
 
@@ -31,6 +33,7 @@ bool cgroup_enter(const char *path);
 /* For the files of /sys and /proc. The text is empty on failure. */
 int kernel_file_open(const char *directory, const char *name, int flags);
 const char *kernel_file_read(const char *directory, const char *name, char text[static KERNEL_FILE_BYTES]);
+const char *process_file_read(pid_t pid, const char *name, char text[static KERNEL_FILE_BYTES]);
 bool kernel_file_write(const char *directory, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -1,6 +1,7 @@
 #include "mesos/local/agent/process/child.h"
 
 #include "core/base/buf.h"
+#include "mesos/output/paths.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -97,13 +98,6 @@ static int memory_file(struct str content)
     return -1;
 }
 
-static int reopen_for_reading(int fd)
-{
-    char path[sizeof("/proc/self/fd/2147483647")];
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-    return open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-}
-
 static uv_stdio_container_t inherit(int fd)
 {
     return (uv_stdio_container_t){ .flags = fd < 0 ? UV_IGNORE : UV_INHERIT_FD, .data.fd = fd };
@@ -114,7 +108,8 @@ struct child *child_start(const struct child_config *c)
     struct child *child = xmalloc(sizeof(*child));
     *child = (struct child){ .guard = c->guard, .on_end = c->on_end, .arg = c->arg };
     child->output_fd = c->stdout_fd > 0 ? -1 : memory_file((struct str){ 0 });
-    child->error_fd = c->stderr_fd > 0 ? reopen_for_reading(c->stderr_fd) : memory_file((struct str){ 0 });
+    child->error_fd = c->stderr_fd > 0 ? open(path_of_descriptor(c->stderr_fd).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
+                                       : memory_file((struct str){ 0 });
     child->error_offset = size_of(child->error_fd);
     uv_timer_init(c->loop, &child->timer);
     child->timer.data = child->process.data = child;

@@ -2,6 +2,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/err.h"
+#include "mesos/local/agent/process/cgroups.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -18,16 +19,9 @@
 /* Reads /proc/PID/stat. False if the process has ended. */
 static bool read_process(pid_t pid, struct session_process *ret)
 {
-    char path[64], line[512];
-    snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return false;
-    ssize_t n = read(fd, line, sizeof(line) - 1);
-    close(fd);
-    if (n <= 0) return false;
-    line[n] = 0;
+    char text[KERNEL_FILE_BYTES];
     /* "pid (name) state ppid pgrp session ...". The name may contain any character, so look for the last ')'. */
-    const char *at = strrchr(line, ')');
+    const char *at = strrchr(process_file_read(pid, "stat", text), ')');
     unsigned long parent, session, user, system, of_children, system_of_children, pages;
     if (!at || sscanf(at, ") %*c %lu %*d %lu %*d %*d %*u %*u %*u %*u %*u %lu %lu %lu %lu %*d %*d %*d %*d %*u %*u %lu",
                       &parent, &session, &user, &system, &of_children, &system_of_children, &pages) != 7)
@@ -128,12 +122,6 @@ static bool next_message(int fd, struct message *ret)
     return n == (ssize_t)sizeof(*ret);
 }
 
-static void remember(pid_t **v, size_t *n, size_t *cap, pid_t session)
-{
-    ARRAY_GROW(*v, *n + 1, *cap);
-    (*v)[(*n)++] = session;
-}
-
 static void forget(pid_t *v, size_t *n, pid_t session)
 {
     for (size_t i = 0; i < *n; i++) {
@@ -154,7 +142,10 @@ static _Noreturn void guard_main(int fd, struct process_marks marks)
     signal(SIGHUP, SIG_IGN);
     prctl(PR_SET_NAME, "mesos-guard");
     for (struct message m; next_message(fd, &m);) {
-        if (m.order == ORDER_ADD) remember(&sessions, &n, &cap, m.session);
+        if (m.order == ORDER_ADD) {
+            ARRAY_GROW(sessions, n + 1, cap);
+            sessions[n++] = m.session;
+        }
         if (m.order == ORDER_REMOVE) forget(sessions, &n, m.session);
         if (m.order == ORDER_KILL) session_signal(m.session, SIGKILL);
     }
@@ -197,8 +188,7 @@ static void tell(struct guard *g, enum order order, pid_t session)
 {
     if (!g->pid) return;
     /* A pipe takes a message as a whole or not at all. If it is full, the guard is dead. */
-    ssize_t n = write(g->fd, &(struct message){ order, session }, sizeof(struct message));
-    (void)n;
+    (void)!write(g->fd, &(struct message){ order, session }, sizeof(struct message));
 }
 
 void guard_add(struct guard *g, pid_t session)

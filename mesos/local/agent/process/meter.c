@@ -141,9 +141,8 @@ static char *find_directory(struct str cgroups, const char *container_id, const 
 void meter_open_container(struct meter *m, pid_t pid, const char *container_id)
 {
     assert(!m->memory);
-    char process[sizeof("/proc/2147483647")], text[KERNEL_FILE_BYTES];
-    (void)snprintf(process, sizeof(process), "/proc/%d", (int)pid);
-    struct str cgroups = str_c(kernel_file_read(process, "cgroup", text));
+    char text[KERNEL_FILE_BYTES];
+    struct str cgroups = str_c(process_file_read(pid, "cgroup", text));
 
     m->is_v1 = !cgroups_are_v2();
     m->memory = find_directory(cgroups, container_id, "memory.stat");

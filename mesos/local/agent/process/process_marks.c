@@ -1,5 +1,7 @@
 #include "mesos/local/agent/process/process_marks.h"
 
+#include "mesos/local/agent/process/cgroups.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <signal.h>
@@ -49,16 +51,9 @@ void process_marks_end(void)
 
 static uint64_t read_mark_from_proc(pid_t pid)
 {
-    char path[sizeof("/proc/2147483647/limits")], line[128];
-    (void)snprintf(path, sizeof(path), "/proc/%d/limits", (int)pid);
-    FILE *file = fopen(path, "re");
-    if (!file) return NO_MARK;
-
-    uint64_t mark = NO_MARK;
-    while (fgets(line, sizeof(line), file))
-        if (strncmp(line, LIMIT_NAME, strlen(LIMIT_NAME)) == 0) mark = strtoull(line + strlen(LIMIT_NAME), NULL, 10);
-    (void)fclose(file);
-    return mark;
+    char text[KERNEL_FILE_BYTES];
+    const char *line = strstr(process_file_read(pid, "limits", text), LIMIT_NAME);
+    return line ? strtoull(line + strlen(LIMIT_NAME), NULL, 10) : NO_MARK;
 }
 
 static uint64_t read_mark(pid_t pid)
@@ -94,14 +89,8 @@ void process_marks_kill(struct process_marks marks)
 static bool is_runner(pid_t pid)
 {
     static const char expected[] = "/bin/sh\0-c\0: aurora_runner";
-    char path[sizeof("/proc/2147483647/cmdline")], start[sizeof(expected) - 1];
-    (void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
-    FILE *file = fopen(path, "re");
-    if (!file) return false;
-
-    bool matches = fread(start, sizeof(start), 1, file) == 1 && memcmp(start, expected, sizeof(start)) == 0;
-    (void)fclose(file);
-    return matches;
+    char text[KERNEL_FILE_BYTES] = "";
+    return memcmp(process_file_read(pid, "cmdline", text), expected, sizeof(expected) - 1) == 0;
 }
 
 uint64_t process_marks_of_runner(pid_t pid)

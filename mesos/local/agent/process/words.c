@@ -36,6 +36,13 @@ void words_set_variable(struct words *w, const char *name, const char *value)
     }
 }
 
+bool words_have(const struct words *w, const char *word)
+{
+    for (size_t i = 0; i < w->n; i++)
+        if (strcmp(w->v[i], word) == 0) return true;
+    return false;
+}
+
 void words_release(struct words *w)
 {
     words_free(w->v);

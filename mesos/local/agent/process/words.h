@@ -2,6 +2,7 @@
 #ifndef AURORA_MESOS_LOCAL_WORDS_H
 #define AURORA_MESOS_LOCAL_WORDS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct words {
@@ -17,6 +18,7 @@ void words_add_list(struct words *w, const char *const *list, size_t n);
 /* Adds NAME=value, or replaces the word that sets this name. */
 void words_set_variable(struct words *w, const char *name, const char *value);
 
+bool words_have(const struct words *w, const char *word);
 void words_release(struct words *w);
 /* Frees a list of malloc'ed strings that ends with NULL; NULL is accepted. */
 void words_free(char **words);

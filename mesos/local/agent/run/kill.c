@@ -16,7 +16,7 @@ void run_kill_for_disk(struct run *run, const char *message)
 {
     assert(run_is_running(run));
     run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_DISK,
-                    message);
+                    "%s", message);
     run_kill_now(run);
 }
 

@@ -213,7 +213,7 @@ static void prepare(struct run *run, struct buf *why)
         confinement->keeps_image_user || (confinement->is_isolated && task_info_is_docker(run->info));
     if (make_sandbox(run, why)) {
         run_set_outcome(run, MESOS__TASK_STATE__TASK_DROPPED, MESOS__TASK_STATUS__REASON__REASON_EXECUTOR_TERMINATED,
-                        buf_cstr(why));
+                        "%s", buf_cstr(why));
         return;
     }
     task_set_sandbox(run->task, run->sandbox.path);
@@ -255,7 +255,7 @@ static bool choose_confinement(struct run *run)
     bool ok = confinement_choose(run->config, run->task, run->info, &run->confinement, &why);
     if (!ok)
         run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LAUNCH_FAILED,
-                        buf_cstr(&why));
+                        "%s", buf_cstr(&why));
     buf_release(&why);
     return ok;
 }

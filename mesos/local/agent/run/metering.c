@@ -24,8 +24,8 @@ bool run_take_memory_kills(struct run *run)
 void run_complain_of_memory(const struct run *run)
 {
     bool is_machine = run->told.shortage == SHORTAGE_OF_MACHINE;
-    run_complain(run, "mesos-local",
-                 is_machine ? "the machine has run out of memory" : "the container has exceeded its memory limit");
+    sandbox_complain(&run->sandbox, "mesos-local: %s\n",
+                     is_machine ? "the machine has run out of memory" : "the container has exceeded its memory limit");
 }
 
 void run_report_lost_process(struct run *run)

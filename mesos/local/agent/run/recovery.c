@@ -55,7 +55,7 @@ static void recover(struct runner *r, struct master *m, struct stored_task store
     run->checks.have_failed = progress->failed_checks;
 
     const Mesos__Stored__Outcome *outcome = progress->outcome;
-    if (outcome) run_set_outcome(run, outcome->state, outcome->reason, outcome->message);
+    if (outcome) run_set_outcome(run, outcome->state, outcome->reason, "%s", outcome->message);
     if (run->task && stored.launch->place) task_set_sandbox(run->task, stored.launch->place->sandbox);
     if (run->task && is_adopted) {
         adopt(run, stored);
@@ -64,7 +64,7 @@ static void recover(struct runner *r, struct master *m, struct stored_task store
 
     if (why_gone)
         run_set_outcome(run, progress->has_kill_at_ms ? MESOS__TASK_STATE__TASK_KILLED : MESOS__TASK_STATE__TASK_LOST,
-                        MESOS__TASK_STATUS__REASON__REASON_SLAVE_RESTARTED, why_gone);
+                        MESOS__TASK_STATUS__REASON__REASON_SLAVE_RESTARTED, "%s", why_gone);
     run_enter_killed(run, uv_now(r->config.loop));
     run_start_soon(run);
 }

@@ -80,14 +80,6 @@ int run_spawn(struct run *run, uv_process_t *process, uv_process_options_t o)
     return err;
 }
 
-void run_complain(const struct run *run, const char *what, const char *detail)
-{
-    int fd = sandbox_open_output(&run->sandbox, "stderr");
-    if (fd < 0) return;
-    dprintf(fd, "%s: %s\n", what, detail);
-    close(fd);
-}
-
 int64_t run_grace_ms(const struct run *run)
 {
     const Mesos__TaskInfo *info = run->info;

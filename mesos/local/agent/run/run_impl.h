@@ -92,7 +92,8 @@ void run_set_running(struct run *run, pid_t pid);
 
 bool run_has_outcome(const struct run *run);
 /* The first outcome counts. */
-void run_set_outcome(struct run *run, Mesos__TaskState state, int reason, const char *message);
+void run_set_outcome(struct run *run, Mesos__TaskState state, int reason, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
 void run_set_launch_failure(struct run *run, const char *why);
 /* The task is lost, which is no failure of its job. */
 void run_set_engine_failure(struct run *run, const char *why);

@@ -103,14 +103,11 @@ static void note_last_memory_kill(struct run *run, int status, bool is_new)
         return;
     }
 
-    char text[192];
     const char *cause =
         run->told.shortage == SHORTAGE_OF_MACHINE ? MESSAGE_MACHINE_OUT_OF_MEMORY : "Memory limit exceeded.";
-    (void)snprintf(text, sizeof(text), "%s%s Container exited with status %d", cause,
-                   is_new ? "" : MESSAGE_KILL_WAS_REPORTED, status);
     run_complain_of_memory(run);
     run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY,
-                    text);
+                    "%s%s Container exited with status %d", cause, is_new ? "" : MESSAGE_KILL_WAS_REPORTED, status);
 }
 
 static void note_memory_kills(struct run *run, const struct container_end *end)
@@ -146,7 +143,8 @@ static void on_container_end(const struct container_end *end, void *arg)
 
     /* Last in stderr, so that the tail of the output has it. */
     if (end->status && !run_is_killed(run) && run->ignores_image_user)
-        run_complain(run, "mesos-local", "\"image\" ran this as the job's role; \"docker\" keeps the image's USER");
+        sandbox_complain(&run->sandbox, "mesos-local: %s\n",
+                         "\"image\" ran this as the job's role; \"docker\" keeps the image's USER");
     bool is_docker = task_info_is_docker(run->info);
     note_memory_kills(run, end);
     if (end->has_exited_unseen)

@@ -5,6 +5,7 @@
 #include "mesos/local/agent/disk/transfer.h"
 #include "mesos/local/agent/environment.h"
 #include "mesos/local/agent/sandbox/executor_log.h"
+#include "mesos/output/paths.h"
 
 #include <assert.h>
 #include <signal.h>
@@ -27,10 +28,7 @@ static void on_exit_of(uv_process_t *p, int64_t exit_status, int term_signal)
 /* Reports what a real agent does: there, a helper process starts, fails, and writes the reason to the task's stderr. */
 static void spawn_failed(struct run *run, const char *program, int err)
 {
-    struct buf what = { 0 };
-    buf_addf(&what, "Failed to launch command '%s'", program);
-    run_complain(run, buf_cstr(&what), uv_strerror(err));
-    buf_release(&what);
+    sandbox_complain(&run->sandbox, "Failed to launch command '%s': %s\n", program, uv_strerror(err));
     run_report(run, MESOS__TASK_STATE__TASK_RUNNING, -1, NULL);
     run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, -1,
                     err == UV_E2BIG ? "Command exited with status 7" : "Command exited with status 1");
@@ -134,19 +132,11 @@ static void start(struct run *run)
     }
 }
 
-/* On a real agent, the scheduler's script finds the processes of its task in their cgroup. */
-static void list_processes(const struct run *run)
-{
-    struct buf path = { 0 };
-    buf_addf(&path, "%s.procs", run->sandbox.path);
-    process_marks_list(run->mark, buf_cstr(&path));
-    buf_release(&path);
-}
-
 static void terminate(struct run *run)
 {
     assert(run->state == RUN_STOPPING);
-    if (!run->isolation.pids) list_processes(run);
+    /* On a real agent, the scheduler's script finds the processes of its task in their cgroup. */
+    if (!run->isolation.pids) process_marks_list(run->mark, path_format("%s.procs", run->sandbox.path).text);
     if (run->sandbox.parent) {
         kill(run->pid, SIGTERM); /* the default executor signals only the first process */
     } else {

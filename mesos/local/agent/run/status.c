@@ -36,32 +36,31 @@ bool run_has_outcome(const struct run *run)
     return run->outcome.message.len > 0;
 }
 
-void run_set_outcome(struct run *run, Mesos__TaskState state, int reason, const char *message)
+void run_set_outcome(struct run *run, Mesos__TaskState state, int reason, const char *format, ...)
 {
     if (run_has_outcome(run)) return;
     run->outcome.state = state;
     run->outcome.reason = reason;
-    buf_adds(&run->outcome.message, message);
+    va_list ap;
+    va_start(ap, format);
+    buf_vaddf(&run->outcome.message, format, ap);
+    va_end(ap);
 }
 
 /* An agent reports its own failures with a reason. The default executor only passes the agent's text on. */
 void run_set_launch_failure(struct run *run, const char *why)
 {
-    struct buf text = { 0 };
     bool by_executor = run->reported != MESOS__TASK_STATE__TASK_STAGING && run->sandbox.parent;
-    buf_addf(&text, "%s%s", by_executor && *why ? "" : "Failed to launch container: ", why);
     run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED,
-                    by_executor ? -1 : MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LAUNCH_FAILED, buf_cstr(&text));
-    buf_release(&text);
+                    by_executor ? -1 : MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LAUNCH_FAILED, "%s%s",
+                    by_executor && *why ? "" : "Failed to launch container: ", why);
 }
 
 void run_set_engine_failure(struct run *run, const char *why)
 {
-    struct buf text = { 0 };
-    buf_addf(&text, "Docker is not working, so the task could not start; see 'systemctl status docker containerd'. %s",
-             why);
-    run_set_outcome(run, MESOS__TASK_STATE__TASK_LOST, -1, buf_cstr(&text));
-    buf_release(&text);
+    run_set_outcome(run, MESOS__TASK_STATE__TASK_LOST, -1,
+                    "Docker is not working, so the task could not start; see 'systemctl status docker containerd'. %s",
+                    why);
 }
 
 void run_set_out_of_memory(struct run *run, uint64_t used_bytes)
@@ -72,7 +71,7 @@ void run_set_out_of_memory(struct run *run, uint64_t used_bytes)
     else
         memory_limit_text(run->limits.memory_bytes, used_bytes, &text);
     run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY,
-                    buf_cstr(&text));
+                    "%s", buf_cstr(&text));
     buf_release(&text);
 }
 
@@ -138,7 +137,7 @@ void run_finish_exited(struct run *run, int64_t exit_status, int term_signal)
         state = MESOS__TASK_STATE__TASK_KILLED;
     else if (exit_status == 0 && term_signal == 0)
         state = MESOS__TASK_STATE__TASK_FINISHED;
-    run_set_outcome(run, state, -1, buf_cstr(&text));
+    run_set_outcome(run, state, -1, "%s", buf_cstr(&text));
     buf_release(&text);
     run_finish(run);
 }

@@ -2,26 +2,20 @@
 
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/disk/mounts.h"
+#include "mesos/output/paths.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#define RECORDS "%s.attached"
+
 /* A record is a kind, a path in the sandbox, NUL, a directory, NUL. A directory precedes those attached within it. */
 enum kind {
     MOUNTED = 'm',
     LINKED = 'l', /* applies while the path is a link, wherever that leads: a task may put its own files there */
 };
-
-static FILE *open_records(const char *sandbox, const char *mode)
-{
-    struct buf path = { 0 };
-    buf_addf(&path, "%s.attached", sandbox);
-    FILE *f = fopen(buf_cstr(&path), mode);
-    buf_release(&path);
-    return f;
-}
 
 bool attachments_record(const struct run *run, struct buf *err_text)
 {
@@ -46,7 +40,7 @@ bool attachments_record(const struct run *run, struct buf *err_text)
         buf_addf(&records, "%c%s%s%c%s%c", has_mounts ? MOUNTED : LINKED, buf_cstr(&member), run->volumes.v[i], 0,
                  run->volumes.v[i + 1], 0);
 
-    FILE *f = open_records(s->parent ? s->parent : s->path, "ae");
+    FILE *f = fopen(path_format(RECORDS, s->parent ? s->parent : s->path).text, "ae");
     bool ok = f && fwrite(records.data, 1, records.len, f) == records.len;
     if (f && fclose(f)) ok = false;
     if (!ok) buf_addf(err_text, "Failed to attach the directories of the task: %s", strerror(errno));
@@ -75,17 +69,13 @@ static const char *after_names(const char *path, const char *prefix)
 
 static bool is_link(const char *sandbox, const char *path)
 {
-    struct buf full = { 0 };
     struct stat st;
-    buf_addf(&full, "%s/%s", sandbox, path);
-    bool is = lstat(buf_cstr(&full), &st) == 0 && S_ISLNK(st.st_mode);
-    buf_release(&full);
-    return is;
+    return lstat(path_format("%s/%s", sandbox, path).text, &st) == 0 && S_ISLNK(st.st_mode);
 }
 
 char *attachment_find(const char *sandbox, const char **path)
 {
-    FILE *f = open_records(sandbox, "re");
+    FILE *f = fopen(path_format(RECORDS, sandbox).text, "re");
     if (!f) return NULL;
 
     const char *whole = *path;

@@ -1,5 +1,7 @@
 #include "mesos/local/agent/sandbox/executor_log.h"
 
+#include "mesos/output/paths.h"
+
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -8,14 +10,10 @@
 
 int executor_log_open(const struct sandbox *s)
 {
-    struct buf path = { 0 };
 
     /* The default executor has a sandbox of its own. */
-    buf_addf(&path, "%s/stderr", s->parent ? s->parent : s->path);
-    int fd = open(buf_cstr(&path),
-                  O_WRONLY | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | (s->parent ? O_CREAT : 0), 0644);
-    buf_release(&path);
-    return fd;
+    struct path path = path_format("%s/stderr", s->parent ? s->parent : s->path);
+    return open(path.text, O_WRONLY | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | (s->parent ? O_CREAT : 0), 0644);
 }
 
 void executor_log(const struct sandbox *s, const char *source, const char *format, ...)

@@ -2,6 +2,7 @@
 
 #include "core/base/alloc.h"
 
+#include "mesos/local/agent/process/words.h"
 #include "scripts.gen.h"
 
 #include <string.h>
@@ -24,16 +25,9 @@ static const char *last_step_of(const Mesos__CommandInfo__URI *uri)
 char **fetcher_arguments(const Mesos__CommandInfo *c)
 {
     static const char script[] = SCRIPT_READ_ZIP SCRIPT_EXTRACT SCRIPT_FETCH;
-    static const char *const shell[] = { "sh", "-c", script, "fetcher" };
-    size_t n = sizeof(shell) / sizeof(*shell);
-    char **words = xcalloc(n + 3 * c->n_uris + 1, sizeof(*words));
-    for (size_t i = 0; i < n; i++) words[i] = xstrdup(shell[i]);
-
-    for (size_t i = 0; i < c->n_uris; i++) {
-        const Mesos__CommandInfo__URI *uri = c->uris[i];
-        words[n++] = xstrdup(uri->value);
-        words[n++] = xstrdup(target_of(uri));
-        words[n++] = xstrdup(last_step_of(uri));
-    }
-    return words;
+    struct words argv = { 0 };
+    WORDS_ADD(&argv, "sh", "-c", script, "fetcher");
+    for (size_t i = 0; i < c->n_uris; i++)
+        WORDS_ADD(&argv, c->uris[i]->value, target_of(c->uris[i]), last_step_of(c->uris[i]));
+    return argv.v;
 }

@@ -1,10 +1,12 @@
 #include "mesos/local/agent/sandbox/files.h"
 
+#include "mesos/local/agent/process/words.h"
 #include "mesos/local/agent/sandbox/attachments.h"
 
 #include "core/base/err.h"
 #include "core/base/text.h"
 #include "core/launch/output_status.h"
+#include "mesos/output/paths.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -36,23 +38,19 @@ static int open_confined(const char *directory, const char *full)
     int handle = open(full, O_PATH | O_CLOEXEC);
     if (handle < 0) return ERR_NOT_FOUND;
 
-    char self[sizeof("/proc/self/fd/2147483647")], real[PATH_MAX] = "";
+    struct descriptor_path self = path_of_descriptor(handle);
+    char real[PATH_MAX] = "";
     struct stat st;
-    (void)snprintf(self, sizeof(self), "/proc/self/fd/%d", handle);
-    bool allowed = readlink(self, real, sizeof(real) - 1) > 0 && inside(directory, real) && fstat(handle, &st) == 0 &&
-                   (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode));
-    int fd = allowed ? open(self, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    bool allowed = readlink(self.text, real, sizeof(real) - 1) > 0 && inside(directory, real) &&
+                   fstat(handle, &st) == 0 && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode));
+    int fd = allowed ? open(self.text, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
     close(handle);
     return !allowed ? ERR_REFUSED : fd < 0 ? ERR_NOT_FOUND : fd;
 }
 
 int files_open_below(const char *directory, const char *path)
 {
-    struct buf full = { 0 };
-    buf_addf(&full, "%s/%s", directory, path);
-    int fd = open_confined(directory, buf_cstr(&full));
-    buf_release(&full);
-    return fd;
+    return open_confined(directory, path_format("%s/%s", directory, path).text);
 }
 
 /* As on an agent, a path must not leave the sandbox in which it begins, or the attached directory that it names. */
@@ -198,26 +196,18 @@ static void list_entry(const char *work_dir, int fd, const char *path, const cha
 
 int files_list(const char *work_dir, int fd, const char *path, struct buf *out)
 {
-    char **names = NULL;
-    size_t n = 0;
+    struct words names = { 0 };
     DIR *d = fdopendir(fd);
     if (!d) {
         close(fd);
         return ERR_UNSUPPORTED;
     }
-    for (const struct dirent *e; (e = readdir(d));) {
-        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
-        names = xrealloc(names, (n + 1) * sizeof(*names));
-        names[n++] = xstrdup(e->d_name);
-    }
-    if (n) qsort(names, n, sizeof(*names), by_name);
+    for (const char *name; (name = path_next_name(d));) WORDS_ADD(&names, name);
+    if (names.n) qsort(names.v, names.n, sizeof(*names.v), by_name);
     buf_addc(out, '[');
-    for (size_t i = 0; i < n; i++) {
-        list_entry(work_dir, dirfd(d), path, names[i], i == 0, out);
-        free(names[i]);
-    }
+    for (size_t i = 0; i < names.n; i++) list_entry(work_dir, dirfd(d), path, names.v[i], i == 0, out);
     buf_addc(out, ']');
-    free(names);
+    words_release(&names);
     closedir(d);
     return 0;
 }

@@ -3,6 +3,7 @@
 #include "core/base/err.h"
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
+#include "mesos/output/paths.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,25 +14,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-int make_folders(char *path)
-{
-    for (char *slash = strchr(path + 1, '/');; slash = strchr(slash + 1, '/')) {
-        if (slash) *slash = 0;
-        int err = mkdir(path, 0755);
-        if (slash) *slash = '/';
-        if (err && errno != EEXIST) return ERR_IO;
-        if (!slash) return 0;
-    }
-}
-
 /* The link helps people to find the sandbox. The command runs without it, too. */
-static void link_latest(const char *runs, const char *id)
+static void replace_link(const char *path, const char *target)
 {
-    struct buf latest = { 0 };
-    buf_addf(&latest, "%s/latest", runs);
-    unlink(buf_cstr(&latest));
-    if (symlink(id, buf_cstr(&latest))) logline(LOG_DEBUG, "no-latest-link", "path=%s", buf_cstr(&latest));
-    buf_release(&latest);
+    unlink(path);
+    if (symlink(target, path)) logline(LOG_DEBUG, "no-sandbox-link", "path=%s", path);
 }
 
 static int give_to(struct sandbox *s, const char *user, struct buf *err_text)
@@ -58,14 +45,14 @@ static int give_to(struct sandbox *s, const char *user, struct buf *err_text)
 static bool seal(const struct sandbox *s)
 {
     char *runs = xstrndup(s->path, (size_t)(strrchr(s->path, '/') - s->path));
-    bool ok = make_folders(runs) == 0 && chmod(runs, 0700) == 0;
+    bool ok = path_make_directory(runs) && chmod(runs, 0700) == 0;
     free(runs);
     return ok;
 }
 
 static int make(struct sandbox *s, const char *user, struct buf *err_text)
 {
-    if ((s->is_sealed && !seal(s)) || make_folders(s->path) || chmod(s->path, 0750)) {
+    if ((s->is_sealed && !seal(s)) || !path_make_directory(s->path) || chmod(s->path, 0750)) {
         buf_addf(err_text, "Failed to create directory: %s", strerror(errno));
         return ERR_IO;
     }
@@ -77,17 +64,10 @@ static int make(struct sandbox *s, const char *user, struct buf *err_text)
 /* The sandbox of a task of a group is in that of its executor, which has a link with the task's id. */
 static void link_nested(struct sandbox *s, const struct task *t, const char *runs)
 {
-    struct buf path = { 0 }, target = { 0 };
-    buf_addf(&path, "%s/%s", runs, task_parent_container_id(t));
-    s->parent = xstrdup(buf_cstr(&path));
-    buf_adds(&path, "/tasks");
-    (void)mkdir(buf_cstr(&path), 0755);
-    buf_addf(&path, "/%s", task_id(t));
-    buf_addf(&target, "../containers/%s", task_nested_container_id(t));
-    unlink(buf_cstr(&path));
-    if (symlink(buf_cstr(&target), buf_cstr(&path))) logline(LOG_DEBUG, "no-task-link", "path=%s", buf_cstr(&path));
-    buf_release(&path);
-    buf_release(&target);
+    s->parent = xstrdup(path_format("%s/%s", runs, task_parent_container_id(t)).text);
+    (void)mkdir(path_format("%s/tasks", s->parent).text, 0755);
+    replace_link(path_format("%s/tasks/%s", s->parent, task_id(t)).text,
+                 path_format("../containers/%s", task_nested_container_id(t)).text);
 }
 
 /* A task of a group that never starts has output files all the same: on an agent, those of its executor. */
@@ -116,7 +96,7 @@ int sandbox_make(struct sandbox *s, const char *work_dir, const struct task *t, 
     if (err)
         buf_addf(err_text, "Failed to create executor directory '%s': %s", s->path, buf_cstr(&why));
     else
-        link_latest(buf_cstr(&runs), container_id);
+        replace_link(path_format("%s/latest", buf_cstr(&runs)).text, container_id);
     if (!err && nested_id) {
         link_nested(s, t, buf_cstr(&runs));
         create_output(s, "stdout");
@@ -143,22 +123,29 @@ int sandbox_make_in_memory(struct sandbox *s, const struct task *t, const char *
 
 char *sandbox_private_directory(const struct sandbox *s)
 {
-    struct buf path = { 0 };
-    buf_addf(&path, "%s.private", s->path);
-    char *directory = mkdir(buf_cstr(&path), 0700) == 0 || errno == EEXIST ? xstrdup(buf_cstr(&path)) : NULL;
-    buf_release(&path);
-    return directory;
+    struct path path = path_format("%s.private", s->path);
+    return mkdir(path.text, 0700) == 0 || errno == EEXIST ? xstrdup(path.text) : NULL;
 }
 
 int sandbox_open_output(const struct sandbox *s, const char *name)
 {
-    struct buf path = { 0 };
-    buf_addf(&path, "%s/%s", s->path, name);
-    int fd = open(buf_cstr(&path), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644);
-    buf_release(&path);
+    struct path path = path_format("%s/%s", s->path, name);
+    int fd = open(path.text, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644);
     if (fd < 0 || !s->has_user || fchown(fd, s->uid, s->gid) == 0) return fd;
     close(fd);
     return -1;
+}
+
+void sandbox_complain(const struct sandbox *s, const char *format, ...)
+{
+    int fd = sandbox_open_output(s, "stderr");
+    if (fd < 0) return;
+
+    va_list ap;
+    va_start(ap, format);
+    vdprintf(fd, format, ap);
+    va_end(ap);
+    close(fd);
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)

@@ -18,8 +18,6 @@ struct sandbox {
     gid_t gid;
 };
 
-/* Creates the missing folders of an absolute path. ERR_IO. */
-int make_folders(char *path);
 /* Creates a folder for a new run of t, and the link `latest` to it. The user owns the folder; NULL means the user of
  * mesos-local. ERR_NOT_FOUND if there is no such user, or ERR_IO, both with a message in err_text. */
 int sandbox_make(struct sandbox *s, const char *work_dir, const struct task *t, const char *user, struct rng *rng,
@@ -32,6 +30,8 @@ int sandbox_make_in_memory(struct sandbox *s, const struct task *t, const char *
 char *sandbox_private_directory(const struct sandbox *s);
 /* Opens an output file of the command for appending, and creates it if it is missing. Returns -1 on failure. */
 int sandbox_open_output(const struct sandbox *s, const char *name);
+/* Appends to the command's stderr. */
+void sandbox_complain(const struct sandbox *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void sandbox_release(struct sandbox *s);
 
 #endif
