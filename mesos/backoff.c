@@ -1,11 +1,8 @@
 #include "mesos/backoff.h"
 
-#include <assert.h>
+#include "core/base/order.h"
 
-static int64_t min64(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
+#include <assert.h>
 
 static int64_t uniform(int64_t from, int64_t to, struct rng *r)
 {
@@ -17,7 +14,7 @@ void backoff_init(struct backoff *b, int64_t first, int64_t max)
 {
     assert(first >= 0);
     assert(max >= 0);
-    *b = (struct backoff){ .first = min64(first, max), .max = max };
+    *b = (struct backoff){ .first = min_i64(first, max), .max = max };
     backoff_reset(b);
 }
 
@@ -29,7 +26,7 @@ void backoff_reset(struct backoff *b)
 int64_t backoff_next(struct backoff *b, struct rng *r)
 {
     int64_t delay = uniform(0, b->bound, r);
-    b->bound = min64(b->bound * 2, b->max);
+    b->bound = min_i64(b->bound * 2, b->max);
     return delay;
 }
 
@@ -37,7 +34,7 @@ void patience_init(struct patience *p, int64_t min, int64_t max)
 {
     assert(min >= 0);
     assert(min <= max);
-    *p = (struct patience){ .min = min, .first = min64(min + min * 2 / 5, max), .max = max };
+    *p = (struct patience){ .min = min, .first = min_i64(min + min * 2 / 5, max), .max = max };
     patience_reset(p);
 }
 
@@ -53,5 +50,5 @@ int64_t patience_draw(const struct patience *p, struct rng *r)
 
 void patience_failed(struct patience *p)
 {
-    p->bound = min64(p->min + 2 * (p->bound - p->min), p->max);
+    p->bound = min_i64(p->min + 2 * (p->bound - p->min), p->max);
 }

@@ -36,7 +36,7 @@ static void on_registered(struct driver *d, const void *message, struct arena *a
 
     /* The master has taken a repeated SUBSCRIBE for another failover, and has discarded its offers without rescinding
      * them. A subscription without force makes both sides begin anew. */
-    if (d->state == REG_CONNECTED && d->has_taken_over && (d->offers.offers || d->waiting.bytes.len)) {
+    if (d->state == REG_CONNECTED && d->has_taken_over && (d->offers.offers.first || d->waiting.bytes.len)) {
         driver_broken(d, "the master has discarded its offers");
         return;
     }
@@ -48,11 +48,6 @@ static void on_reregistered(struct driver *d, const void *message, struct arena 
     const Mesos__Internal__FrameworkReregisteredMessage *m = message;
     (void)a;
     registered(d, m->framework_id, m->master_info, false);
-}
-
-static bool contains(const char *text, const char *part)
-{
-    return strstr(text, part) != NULL;
 }
 
 /* The failover timeout has passed, or an operator has torn the framework down. Its tasks are gone, and no attempt with
@@ -77,7 +72,7 @@ static void on_framework_error(struct driver *d, const void *message, struct are
         return;
     }
     bool disconnected = strcmp(m->message, "Framework disconnected") == 0;
-    bool forgotten = d->c.principal.p && d->state == REG_SUBSCRIBING && contains(m->message, "is not authenticated");
+    bool forgotten = d->c.principal.p && d->state == REG_SUBSCRIBING && strstr(m->message, "is not authenticated");
     if (!disconnected && !forgotten) {
         driver_fatal(d, m->message);
         return;

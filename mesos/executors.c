@@ -79,16 +79,8 @@ static int add(struct executors *e, const struct executor *x, struct buf *err_te
 static bool next_item(struct str *rest, char separator, struct str *ret)
 {
     while (rest->n > 0) {
-        const char *end = memchr(rest->p, separator, rest->n);
-        uint32_t n = end ? (uint32_t)(end - rest->p) : rest->n;
-        struct str item = { rest->p, n };
-        uint32_t used = end ? n + 1 : n;
-        *rest = (struct str){ rest->p + used, rest->n - used };
-        while (item.n > 0 && item.p[0] == ' ') item = (struct str){ item.p + 1, item.n - 1 };
-        while (item.n > 0 && item.p[item.n - 1] == ' ') item.n--;
-        if (item.n == 0) continue;
-        *ret = item;
-        return true;
+        *ret = str_trim(str_cut(rest, separator));
+        if (ret->n > 0) return true;
     }
     return false;
 }

@@ -107,9 +107,7 @@ static struct str scalar_text(double v, struct arena *a)
 {
     struct buf b = { 0 };
     java_double(&b, v);
-    struct str s = arena_str(a, (struct str){ (char *)b.data, (uint32_t)b.len });
-    buf_release(&b);
-    return s;
+    return arena_take_buf(a, &b);
 }
 
 static void convert_attributes(const Mesos__Offer *m, struct offer *o, struct arena *a)

@@ -3,15 +3,12 @@
 #ifndef AURORA_MESOS_OFFER_TABLE_H
 #define AURORA_MESOS_OFFER_TABLE_H
 
-#include "core/base/str.h"
-
-struct kept_offer;
-struct ban;
+#include "core/base/map.h"
 
 /* A zeroed table is empty. */
 struct offer_table {
-    struct kept_offer *offers;
-    struct ban *bans; /* oldest first */
+    struct map offers;
+    struct map bans; /* oldest first */
 };
 
 void offer_table_release(struct offer_table *t);

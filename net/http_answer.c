@@ -58,16 +58,6 @@ struct str http_request_header(const struct http_request *r, const char *name)
 
 /* ---- the head of an answer ---- */
 
-static void add_number(struct buf *b, size_t n)
-{
-    char digits[24], *at = digits + sizeof(digits);
-    do {
-        *--at = (char)('0' + n % 10);
-        n /= 10;
-    } while (n);
-    buf_add(b, at, (size_t)(digits + sizeof(digits) - at));
-}
-
 /* Adds text from a handler. Control characters become blanks, so that nobody can add a header through a value. */
 static void add_text(struct buf *b, struct str s)
 {
@@ -105,7 +95,7 @@ static void add_head(struct buf *b, struct request *r, int status, const char *c
     struct http_server *s = r->pub.conn->server;
     buf_reserve(b, 256);
     buf_adds(b, "HTTP/1.1 ");
-    add_number(b, (size_t)status);
+    buf_add_decimal(b, status);
     buf_addc(b, ' ');
     buf_adds(b, http_status_text(status));
     buf_adds(b, "\r\nDate: ");
@@ -121,7 +111,7 @@ static void add_head(struct buf *b, struct request *r, int status, const char *c
 static void add_length(struct buf *b, size_t n)
 {
     buf_adds(b, "Content-Length: ");
-    add_number(b, n);
+    buf_add_decimal(b, (int64_t)n);
     buf_add(b, "\r\n", 2);
 }
 

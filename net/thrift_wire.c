@@ -1,5 +1,7 @@
 #include "net/thrift_wire.h"
 
+#include "core/base/endian.h"
+
 #include <assert.h>
 
 /* Enough to tell the kind. Every message is longer. */
@@ -9,11 +11,6 @@ bool thrift_wire_begins(char first)
 {
     uint8_t c = (uint8_t)first;
     return c >= 0x80 || c < '\t'; /* a version; or a length, below 2^27 */
-}
-
-static uint32_t length_at(const uint8_t *p)
-{
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
 }
 
 /* A message begins with a version, whose first bit is set, or with the length of a name and the name. So if the first
@@ -34,7 +31,7 @@ static bool open_message(struct thrift_wire *w, struct buf *body, size_t max)
         tscan_begin(&w->scan);
         return tscan_feed(&w->scan, body->data, body->len, &used) == TSCAN_MORE;
     }
-    w->left = length_at(body->data);
+    w->left = get_be32(body->data);
     if (w->left < FIRST_BYTES || w->left > max) return false;
     body->data[0] = body->data[4];
     body->len = 1;

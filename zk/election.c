@@ -250,12 +250,6 @@ static void make_pin(struct zk_election *e)
 
 /* ---- looking at the children ---- */
 
-static bool has_prefix(struct str s, const char *prefix)
-{
-    size_t n = strlen(prefix);
-    return s.n >= n && memcmp(s.p, prefix, n) == 0;
-}
-
 static void done_looking(struct zk_election *e)
 {
     e->busy = false;
@@ -298,7 +292,7 @@ static void look_at_members(struct zk_election *e, const struct zk_result *r)
     unsigned n = 0;
     bool own = false;
     for (uint32_t i = 0; i < r->n_names; i++) {
-        if (!has_prefix(r->names[i], "member_")) continue;
+        if (!str_has_prefix(r->names[i], "member_")) continue;
         only = r->names[i].p;
         n++;
         own = own || (e->member && strcmp(only, e->member) == 0);
@@ -331,7 +325,8 @@ static void look_at_candidates(struct zk_election *e, const struct zk_result *r)
     buf_addf(&prefix, "_c_%s-lock-", e->uuid);
     for (uint32_t i = 0; i < r->n_names; i++) {
         const char *name = r->names[i].p;
-        if (has_prefix(r->names[i], buf_cstr(&prefix)) && (!mine || strcmp(zk_lock_key(name), zk_lock_key(mine)) < 0))
+        if (str_has_prefix(r->names[i], buf_cstr(&prefix)) &&
+            (!mine || strcmp(zk_lock_key(name), zk_lock_key(mine)) < 0))
             mine = name;
         if (!first || strcmp(zk_lock_key(name), zk_lock_key(first)) < 0) first = name;
     }
@@ -357,9 +352,9 @@ static bool is_leftover(const struct zk_election *e, struct str name)
 {
     uint64_t process = zk_marked_process(e->uuid);
     if (!process) return false;
-    if (has_prefix(name, "member_")) return e->role == ADVERTISING && !e->member && !e->creating_member;
+    if (str_has_prefix(name, "member_")) return e->role == ADVERTISING && !e->member && !e->creating_member;
     if (zk_marked_process(name.p) != process) return false;
-    return has_prefix(name, ZK_PIN_PREFIX) ? !str_eq(name, str_c(e->pin)) : !strstr(name.p, e->uuid);
+    return str_has_prefix(name, ZK_PIN_PREFIX) ? !str_eq(name, str_c(e->pin)) : !strstr(name.p, e->uuid);
 }
 
 static void look_at_line(struct zk_election *e, const struct zk_result *r)

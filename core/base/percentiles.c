@@ -1,6 +1,7 @@
 #include "core/base/percentiles.h"
 
 #include "core/base/alloc.h"
+#include "core/base/order.h"
 
 #include <stdlib.h>
 
@@ -40,12 +41,6 @@ void stat_percentiles_add(struct stat_percentiles *p, int64_t value)
     p->values[p->n++ % KEPT] = value;
 }
 
-static int by_value(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return (x > y) - (x < y);
-}
-
 /* Between two values it is interpolated. */
 static double percentile(const int64_t *sorted, uint64_t n, double percent)
 {
@@ -60,7 +55,7 @@ void percentiles_tick(struct stat_percentiles *list)
 {
     for (struct stat_percentiles *p = list; p; p = p->next) {
         uint64_t n = p->n < KEPT ? p->n : KEPT;
-        qsort(p->values, n, sizeof(*p->values), by_value);
+        qsort(p->values, n, sizeof(*p->values), compare_i64);
         for (int i = 0; i < RANKS; i++)
             stat_set_double(p->stats[i], n ? percentile(p->values, n, ranks[i].percent) : 0);
         p->n = 0;

@@ -38,6 +38,11 @@ static inline bool str_has_prefix(struct str s, const char *prefix)
     return s.n >= n && memcmp(s.p, prefix, n) == 0;
 }
 
+static inline bool str_contains(struct str s, const char *part)
+{
+    return s.n && memmem(s.p, s.n, part, strlen(part));
+}
+
 /* Compares bytes, as memcmp() does. A prefix sorts before the longer string, and an unset string before "". */
 static inline int str_cmp(struct str a, struct str b)
 {

@@ -20,13 +20,6 @@ struct str coordinator_task_key(const struct sched *s, const struct task *t, str
     return arena_strf(a, "%.*s/%.*s/%d", STR_ARG(s->config.cluster_name), STR_ARG(job), t->instance_id);
 }
 
-static struct str keep(struct buf *b, struct arena *a)
-{
-    struct str text = arena_str(a, (struct str){ buf_cstr(b), (uint32_t)b->len });
-    buf_release(b);
-    return text;
-}
-
 struct str coordinator_url(struct str url, struct str task_key, struct arena *a)
 {
     struct buf b = { 0 };
@@ -39,7 +32,7 @@ struct str coordinator_url(struct str url, struct str task_key, struct arena *a)
         else
             buf_addf(&b, "%%%02X", c);
     }
-    return keep(&b, a);
+    return arena_take_buf(a, &b);
 }
 
 struct str coordinator_request(const struct task *t, struct str task_key, int64_t countdown_ms, struct arena *a)
@@ -56,7 +49,7 @@ struct str coordinator_request(const struct task *t, struct str task_key, int64_
     json_write_string(&b, task_key, JSON_SIMPLE);
     if (countdown_ms >= 0) json_add_raw_field(&b, "forceMaintenanceCountdownMs", "\"%lld\"", (long long)countdown_ms);
     json_end_object(&b);
-    return keep(&b, a);
+    return arena_take_buf(a, &b);
 }
 
 /* Reads the value of a member: true, or "true" as Aurora allows. */

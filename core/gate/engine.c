@@ -1,5 +1,6 @@
 /* Takes each wish through its stages, and owns every timer for trying again. The wishes are in memory only: the causes
  * of a new leader make theirs again, from what they have stored. */
+#include "core/base/order.h"
 #include "core/gate/gate_impl.h"
 
 #include "core/placement/placement.h"
@@ -260,21 +261,11 @@ static void on_timer(struct sched *s, struct sched_timer *t)
     replacement_wake(s, r);
 }
 
-static int64_t larger(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
-static int64_t smaller(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Polling slows down as more wishes poll. Changes of the job's tasks still wake the first of its line. */
 static int64_t polling_ms(const struct sched *s, const struct replacement *r)
 {
     int64_t ms = (int64_t)map_count(&r->job->wishes[party_of(&r->wish)]) * RETRY_MS_PER_SIBLING;
-    return smaller(larger(larger(ms, s->gate->n_in_line), RETRY_MS), RENEWAL_MS);
+    return min_i64(max_i64(max_i64(ms, s->gate->n_in_line), RETRY_MS), RENEWAL_MS);
 }
 
 static int64_t next_policy_delay_ms(struct sched *s, const struct replacement *r)
@@ -289,7 +280,7 @@ static int64_t retry_ms(struct sched *s, struct replacement *r, enum gate_verdic
 {
     if (r->wish.turn == WISH_DELAYED) return polling_ms(s, r);
     if (r->wish.turn == WISH_COLLECTS || gate_waits_in_queue(v))
-        return larger(RENEWAL_MS, (int64_t)s->gate->n_wishes * RENEWAL_MS_PER_WISH);
+        return max_i64(RENEWAL_MS, (int64_t)s->gate->n_wishes * RENEWAL_MS_PER_WISH);
 
     /* The queue reports the turn of a successor, but nothing reports that its secrets have been read. */
     bool awaits_turn = r->room.hold && r->room.status == ROOM_UNTRIED && !r->ticket;
@@ -317,8 +308,8 @@ static void try_later(struct sched *s, struct replacement *r, enum gate_verdict 
     int64_t ms = retry_ms(s, r, v);
 
     /* No event tells that the terms of the wish change, or that a task which may recover has lost its protection. */
-    if (r->wish.due_ms > s->mono_ms) ms = smaller(ms, r->wish.due_ms - s->mono_ms);
-    if (task_may_recover(s, r->task)) ms = smaller(ms, task_recovery_left_ms(s, r->task));
+    if (r->wish.due_ms > s->mono_ms) ms = min_i64(ms, r->wish.due_ms - s->mono_ms);
+    if (task_may_recover(s, r->task)) ms = min_i64(ms, task_recovery_left_ms(s, r->task));
     sched_timer_set(s, &r->timer, TIMER_NEEDS_FRAMEWORK, ms, on_timer);
 
     /* The caller's message lasts only for this step. */
@@ -432,7 +423,7 @@ static void look_at_successor(struct sched *s, struct replacement *r, const stru
     /* No event tells that the place of a pending task has been taken, or that a running one stays unavailable. */
     int64_t ms = watch_next_ms(s, r);
     if (stage == STAGE_STARTING && status_in(t->status, ST(PENDING) | ST(RUNNING)))
-        ms = smaller(ms, larger(NEWS_MS, polling_ms(s, r)));
+        ms = min_i64(ms, max_i64(NEWS_MS, polling_ms(s, r)));
     if (ms < INT64_MAX) sched_timer_set(s, &r->timer, TIMER_NEEDS_FRAMEWORK, ms, on_timer);
 }
 

@@ -1,6 +1,7 @@
 #include "core/jobs/checks.h"
 
 #include "core/base/limits.h"
+#include "core/base/order.h"
 #include "core/jobs/docker_owner.h"
 #include "core/jobs/kept_paths.h"
 #include "core/jobs/volume_commands.h"
@@ -189,19 +190,13 @@ bool job_is_new(struct command *c, const struct api_job_key *key)
            command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %.*s already exists", STR_ARG(text));
 }
 
-static int by_id(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-    return (x > y) - (x < y);
-}
-
 struct task_list job_active_tasks(struct sched *s, const struct api_job_key *key, const int32_t *ids, uint32_t n)
 {
     struct task_list l = store_job_current_tasks(s->store, key, &s->step.scratch);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < l.n; i++)
         if (status_in(l.v[i]->status, TASKS_ACTIVE) &&
-            (!n || bsearch(&l.v[i]->instance_id, ids, n, sizeof(*ids), by_id)))
+            (!n || bsearch(&l.v[i]->instance_id, ids, n, sizeof(*ids), compare_i32)))
             l.v[kept++] = l.v[i];
     l.n = kept;
     tasks_sort_by_instance(l);

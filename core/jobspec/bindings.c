@@ -80,9 +80,7 @@ static struct str replace_all(struct bindings *b, struct str text, bool in_json)
         text = skip(text, replace_one(b, &out, text, in_json));
     }
     buf_add_str(&out, text);
-    text = arena_str(b->arena, (struct str){ buf_cstr(&out), (uint32_t)out.len });
-    buf_release(&out);
-    return text;
+    return arena_take_buf(b->arena, &out);
 }
 
 struct str bindings_apply_yaml(struct str key_or_value, void *bindings)
@@ -124,7 +122,5 @@ struct str bindings_escape(struct str text, struct arena *a)
     }
     buf_add(&out, rest, (size_t)(end - rest));
 
-    struct str escaped = arena_str(a, (struct str){ buf_cstr(&out), (uint32_t)out.len });
-    buf_release(&out);
-    return escaped;
+    return arena_take_buf(a, &out);
 }

@@ -186,9 +186,7 @@ static inline bool strip_prefix(struct str *text, const char *prefix)
 /* Moves the content of the buffer into the arena, and releases the buffer. */
 static inline struct str move_to_arena(struct buf *b, struct arena *a)
 {
-    struct str copy = arena_str(a, (struct str){ buf_cstr(b), (uint32_t)b->len });
-    buf_release(b);
-    return copy;
+    return arena_take_buf(a, b);
 }
 
 /* scalars.c: a string, or a number or boolean as it was written. Anything else is an error, and yields "". */

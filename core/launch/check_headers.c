@@ -54,9 +54,7 @@ struct str check_headers_fragment(const struct launch_plan *plan, const struct l
     if (host.p) add_header(&out, STR("Host"), host);
     if (!out.len) return (struct str){ 0 };
 
-    struct str fragment = arena_str(a, str_c(buf_cstr(&out)));
-    buf_release(&out);
-    return fragment;
+    return arena_take_buf(a, &out);
 }
 
 bool launch_checks_with_headers(const struct launch_plan *plan)

@@ -76,7 +76,5 @@ struct str placeholders_expand(struct str text, const struct placeholder_values 
     }
     buf_add_str(&out, text);
 
-    struct str expanded = arena_str(a, (struct str){ buf_cstr(&out), (uint32_t)out.len });
-    buf_release(&out);
-    return expanded;
+    return arena_take_buf(a, &out);
 }

@@ -52,7 +52,5 @@ struct str registry_logins(struct str config, struct arena *a)
     json_add_name(&json, STR("auths"));
     buf_add_str(&json, auths->source);
     buf_addc(&json, '}');
-    struct str logins = arena_str(a, (struct str){ buf_cstr(&json), (uint32_t)json.len });
-    buf_release(&json);
-    return logins;
+    return arena_take_buf(a, &json);
 }

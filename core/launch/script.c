@@ -51,13 +51,6 @@ static struct buf begin_script(const struct launch_plan *plan, enum script_form 
     return script;
 }
 
-static struct str finish_script(struct buf *script, struct arena *a)
-{
-    struct str text = arena_str(a, (struct str){ buf_cstr(script), (uint32_t)script->len });
-    buf_release(script);
-    return text;
-}
-
 /* ---------------- the sandbox ---------------- */
 
 static void add_kept_path(struct buf *kept, struct str path)
@@ -80,7 +73,7 @@ static struct str kept_paths(const struct launch_plan *plan, struct arena *a)
 
     const struct api_mesos_container *mesos = plan->task->container ? plan->task->container->mesos : NULL;
     for (uint32_t i = 0; mesos && i < mesos->n_volumes; i++) add_kept_path(&kept, mesos->volumes[i].container_path);
-    return finish_script(&kept, a);
+    return arena_take_buf(a, &kept);
 }
 
 /* Each file is verified just before it is unpacked, since an earlier archive could replace it. */
@@ -145,7 +138,7 @@ struct str script_of_secrets(struct variable_list secrets, struct arena *a)
         add_shell_word(&script, "=", secrets.v[i].value);
         buf_addc(&script, '\n');
     }
-    return finish_script(&script, a);
+    return arena_take_buf(a, &script);
 }
 
 static bool shell_can_export_all(const struct api_command_task *c)
@@ -202,7 +195,7 @@ static struct str finish_with(struct buf *script, struct buf *last, const struct
     else
         buf_add_str(script, rest);
     buf_release(last);
-    return finish_script(script, a);
+    return arena_take_buf(a, script);
 }
 
 /* ---------------- the scripts of a process ---------------- */
@@ -293,7 +286,7 @@ struct str script_of_process(const struct launch_plan *plan, const struct launch
     add_sandbox(&script, plan, process, policy, form, a);
     if (plan->variables != VARIABLES_FROM_SCRIPT) {
         add_run(&script, plan, process, form);
-        return finish_script(&script, a);
+        return arena_take_buf(a, &script);
     }
 
     (void)buf_reserve(&run, USUAL_BYTES);
@@ -324,7 +317,7 @@ struct str script_of_http_check(struct str url, struct arena *a)
     buf_adds(&script, SCRIPT_CHECK_CURL "PATH=$PATH:/usr/bin:/bin\n");
     add_shell_word(&script,
                    "aurora_curl --silent --show-error --fail --location --insecure --globoff -o /dev/null --url ", url);
-    return finish_script(&script, a);
+    return arena_take_buf(a, &script);
 }
 
 struct str script_of_session(const struct launch_plan *plan, const struct launch_process *process,
@@ -393,5 +386,5 @@ struct str script_of_volume_check(const struct launch_plan *plan, struct arena *
     struct str group = launch_needs_volume_group(plan) ? STR(VOLUME_GROUP_ID) : STR("");
     add_shell_word(&script, "aurora_check_volume " SCRIPT_NO_DIRECTORY_STATUS " ", group);
     for (uint32_t i = 0; i < plan->n_data_mounts; i++) add_shell_word(&script, " ", plan->data_mounts[i].name);
-    return finish_script(&script, a);
+    return arena_take_buf(a, &script);
 }

@@ -108,9 +108,7 @@ static struct str joined_arguments(const struct api_command_task *command, struc
                     i < command->n_entrypoint ? command->entrypoint[i] : command->arguments[i - command->n_entrypoint]);
         buf_adds(&joined, "   ");
     }
-    struct str text = arena_str(a, (struct str){ buf_cstr(&joined), (uint32_t)joined.len });
-    buf_release(&joined);
-    return text;
+    return arena_take_buf(a, &joined);
 }
 
 static uint64_t argument_bytes(const struct launch_plan *plan, const struct api_command_task *command,

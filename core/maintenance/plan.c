@@ -1,6 +1,7 @@
 #include "core/maintenance/plan.h"
 
 #include "core/base/limits.h"
+#include "core/base/order.h"
 #include "core/gate/surge.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/assign/policy.h"
@@ -325,11 +326,6 @@ static void begin_attempt(struct drain_plan *plan)
     buf_reset(&plan->last_host);
 }
 
-static int64_t at_most(int64_t n, int64_t most)
-{
-    return n < most ? n : most;
-}
-
 /* The lowest goes first. */
 static int64_t rank_of(const struct sched *s, const struct leaving_group *g)
 {
@@ -340,8 +336,8 @@ static int64_t rank_of(const struct sched *s, const struct leaving_group *g)
 
     int64_t rank = request.preemptible ? 2 * sizes : 0;
     if (g->promotion) return rank - sizes - g->promotion;
-    rank -= at_most(g->config->usage.cpus, (INT64_C(1) << CPU_BITS) - 1) << RAM_BITS;
-    return rank - at_most(g->config->usage.ram_mb, (INT64_C(1) << RAM_BITS) - 1);
+    rank -= min_i64(g->config->usage.cpus, (INT64_C(1) << CPU_BITS) - 1) << RAM_BITS;
+    return rank - min_i64(g->config->usage.ram_mb, (INT64_C(1) << RAM_BITS) - 1);
 }
 
 static void enqueue(struct sched *s, struct drain_plan *plan, struct leaving_group *g)

@@ -54,9 +54,7 @@ static struct str aggregate_text(const struct api_resource_aggregate *a, struct 
         buf_addc(&b, '}');
     }
     buf_adds(&b, "]}");
-    struct str text = arena_str(arena, (struct str){ buf_cstr(&b), (uint32_t)b.len });
-    buf_release(&b);
-    return text;
+    return arena_take_buf(arena, &b);
 }
 
 /* No job can have another role. */

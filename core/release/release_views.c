@@ -57,9 +57,7 @@ struct str release_summary(const struct api_release *r, struct arena *a)
         add_jobs(&out, r, API_RELEASE_JOB_STATE_DONE, r->reverts_to ? " Restored: " : " It had changed: ");
     }
 
-    struct str text = arena_str(a, (struct str){ buf_cstr(&out), (uint32_t)out.len });
-    buf_release(&out);
-    return text;
+    return arena_take_buf(a, &out);
 }
 
 /* ---------------- responses ---------------- */

@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/map.h"
+#include "core/base/order.h"
 
 #include <stdlib.h>
 
@@ -104,16 +105,9 @@ struct keyed_task {
     const struct task *task;
 };
 
-/* A radix sort, least significant byte first. It reads each task once, where a comparison would read two each time. */
-static int compare_ids(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-    return (x > y) - (x < y);
-}
-
 const int32_t *instance_ids_find(const int32_t *ids, uint32_t n, int32_t id)
 {
-    return n ? bsearch(&id, ids, n, sizeof(*ids), compare_ids) : NULL;
+    return n ? bsearch(&id, ids, n, sizeof(*ids), compare_i32) : NULL;
 }
 
 void tasks_sort_by_instance(struct task_list l)

@@ -58,9 +58,7 @@ static struct str encode(const struct api_response *response, struct arena *a)
         err = tbinary_write(&b, &api_response_desc, &r);
     }
     assert(!err);
-    struct str bytes = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
-    buf_release(&b);
-    return bytes;
+    return arena_take_buf(a, &b);
 }
 
 struct api_op *repeat_op(const struct sched *s, const struct call_id *call, const struct api_response *response,

@@ -1,5 +1,6 @@
 /* What the SLA statistics need to know of one job. */
 #include "core/base/alloc.h"
+#include "core/base/order.h"
 #include "core/sla/metrics_impl.h"
 
 #include <stdlib.h>
@@ -12,15 +13,9 @@ static void add_sample(struct sla_samples *s, int64_t v)
     s->v[s->n++] = v;
 }
 
-static int by_value(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static void sort_samples(struct sla_samples *s)
 {
-    if (s->n) qsort(s->v, s->n, sizeof(*s->v), by_value);
+    if (s->n) qsort(s->v, s->n, sizeof(*s->v), compare_i64);
 }
 
 /* What `percent` of the samples, which are sorted, reach or exceed. */

@@ -62,11 +62,6 @@ static const struct {
       "sha256sum, tar or unzip for that." },
 };
 
-static bool contains(struct str text, const char *words)
-{
-    return text.n && memmem(text.p, text.n, words, strlen(words));
-}
-
 static bool script_handles_fetches(const struct launch_plan *plan, const struct launch_policy *policy)
 {
     for (uint32_t i = 0; i < plan->task->n_mesos_fetcher_uris; i++) {
@@ -116,7 +111,7 @@ const char *launch_advice(const struct status_update *u, const struct task *t)
     if (member_failed_to_fetch(u, t) && holds(WITH_FILES, t)) return MEMBER_NOT_STARTED " " FILES_ADVICE;
     if (member_failed_to_fetch(u, t)) return MEMBER_NOT_STARTED;
     for (size_t i = 0; i < sizeof(known_failures) / sizeof(*known_failures); i++)
-        if (contains(u->message, known_failures[i].words) && holds(known_failures[i].condition, t))
+        if (str_contains(u->message, known_failures[i].words) && holds(known_failures[i].condition, t))
             return known_failures[i].advice;
     return NULL;
 }
@@ -140,7 +135,7 @@ bool launch_lost_its_container(const struct status_update *u, const struct task 
 {
     /* An executor can send any message, but not as the agent. */
     if (u->source != SOURCE_SLAVE || !str_eq(u->reason_name, STR("REASON_EXECUTOR_TERMINATED"))) return false;
-    if (!contains(u->message, CONTAINER_UNKNOWN)) return false;
+    if (!str_contains(u->message, CONTAINER_UNKNOWN)) return false;
     if (had_executor(t)) return true;
 
     /* An agent without a containerizer for the task says the same, but at once. */
@@ -165,18 +160,18 @@ bool launch_failed_by_agent(const struct status_update *u, const struct task *t)
     if (container && container->mesos && container->mesos->n_volumes) return false;
 
     /* So may the account of the job's role. */
-    return !contains(u->message, "No such user") && !contains(u->message, "unprivileged account");
+    return !str_contains(u->message, "No such user") && !str_contains(u->message, "unprivileged account");
 }
 
 bool launch_failed_to_fetch(const struct task *t)
 {
-    return t->n_events && contains(t->events[t->n_events - 1].message, FETCH_FAILED);
+    return t->n_events && str_contains(t->events[t->n_events - 1].message, FETCH_FAILED);
 }
 
 /* The first words are those of mesos-local. Mesos quotes the command line of `docker pull`. */
 static bool tells_of_pull(struct str message)
 {
-    return contains(message, "Failed to pull image") || contains(message, " pull ");
+    return str_contains(message, "Failed to pull image") || str_contains(message, " pull ");
 }
 
 bool launch_failed_to_pull(const struct status_update *u)
@@ -186,8 +181,9 @@ bool launch_failed_to_pull(const struct status_update *u)
     if (tells_of_pull(u->message)) return true;
 
     /* The Mesos containerizer downloads with curl. */
-    return u->source == SOURCE_SLAVE && (contains(u->message, "manifest") || contains(u->message, "perform 'curl'") ||
-                                         contains(u->message, "download the blob"));
+    return u->source == SOURCE_SLAVE &&
+           (str_contains(u->message, "manifest") || str_contains(u->message, "perform 'curl'") ||
+            str_contains(u->message, "download the blob"));
 }
 
 bool launch_lacked_image(const struct task *t)
@@ -201,13 +197,13 @@ bool launch_lacked_space(const struct task *t)
 
     /* These are the words for ENOSPC in C and in Go. */
     struct str message = t->events[t->n_events - 1].message;
-    return contains(message, "No space left on device") || contains(message, "no space left on device");
+    return str_contains(message, "No space left on device") || str_contains(message, "no space left on device");
 }
 
 bool launch_lost_its_leader(struct sched *s, const struct status_update *u, const struct task *t)
 {
     if (!task_is_extended(t->config->api) && !task_downloads_variables(t)) return false;
-    if (!member_failed_to_fetch(u, t) && !contains(u->message, FETCH_FAILED)) return false;
+    if (!member_failed_to_fetch(u, t) && !str_contains(u->message, FETCH_FAILED)) return false;
     if (download_fall_back(s, t)) return true;
 
     int64_t leading_since_ms = s->wall_ms - (s->mono_ms - s->leading_ms);

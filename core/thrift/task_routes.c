@@ -252,9 +252,7 @@ static struct str finish_list(struct buf *json, struct arena *a)
 {
     if (!json->len) return (struct str){ 0 };
     json_end_array(json);
-    struct str stored = arena_str(a, str_c(buf_cstr(json)));
-    buf_release(json);
-    return stored;
+    return arena_take_buf(a, json);
 }
 
 struct str routes_encode(struct route_list routes, struct arena *a)

@@ -318,11 +318,6 @@ bool dump_await_loader(struct sched *s, struct operation *op)
     return t->load.is_running || operation_wait(op, arena_strf(&s->step.scratch, "the job is starting %s", place(t)).p);
 }
 
-static bool has_words(struct str text, const char *words)
-{
-    return text.n && memmem(text.p, text.n, words, strlen(words));
-}
-
 /* A kill at a limit below the job's says nothing about the dump. Returns whether it has failed the transfer. */
 static bool fail_if_too_small(struct sched *s, struct operation *op, bool was_killed)
 {
@@ -337,10 +332,11 @@ static bool fail_if_too_small(struct sched *s, struct operation *op, bool was_ki
 void dump_fail_script(struct sched *s, struct operation *op, struct str text)
 {
     /* A script that dies with its container reports only its status. */
-    if (fail_if_too_small(s, op, has_words(text, DUMP_NO_MEMORY) || has_words(text, "exited with status 137"))) return;
+    if (fail_if_too_small(s, op, str_contains(text, DUMP_NO_MEMORY) || str_contains(text, "exited with status 137")))
+        return;
 
     struct transfer *t = transfer_of(op);
-    t->blames_dump = !has_words(text, DUMP_NO_SPACE);
+    t->blames_dump = !str_contains(text, DUMP_NO_SPACE);
     const char *when = t->load.options.is_restarted ? "after a restart on the new volume, " : "";
     (void)operation_fail(s, op, arena_strf(&s->step.scratch, "%s%.*s", when, STR_ARG(text)).p);
 }
@@ -361,7 +357,7 @@ void dump_on_loader_exit(struct sched *s, struct operation *op, const struct sta
 {
     /* On cgroups v2, Docker does not always know that it was the kernel. */
     bool was_killed =
-        str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY")) || has_words(u->message, "status 137");
+        str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY")) || str_contains(u->message, "status 137");
     if (fail_if_too_small(s, op, was_killed)) return;
 
     struct str reason = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES);

@@ -1,6 +1,7 @@
 #include "core/update/diff.h"
 
 #include "core/base/map.h"
+#include "core/base/order.h"
 #include "core/jobspec/jobspec.h"
 #include "core/placement/fit/filter.h"
 
@@ -26,16 +27,6 @@ struct verdict {
     bool is_equivalent;
 };
 
-static int64_t least(int64_t x, int64_t y)
-{
-    return x < y ? x : y;
-}
-
-static int64_t most(int64_t x, int64_t y)
-{
-    return x > y ? x : y;
-}
-
 static void add(struct walk *w, struct ranges *r, int64_t first, int64_t last)
 {
     if (first <= last) ranges_add(r, (int32_t)first, (int32_t)last, w->a);
@@ -60,17 +51,17 @@ static void absent_in_scope(struct walk *w, int64_t first, int64_t last)
         add_new_agents(w, first, last);
         return;
     }
-    int64_t end = most(w->request->count, 0) - 1; /* requested are 0 to end */
-    add(w, &d->out_of_reach, first, least(last, -1));
-    add(w, &d->added, most(first, 0), least(last, end));
-    add(w, &d->replacements, most(first, 0), least(last, end));
-    add(w, &d->out_of_reach, most(first, end + 1), last);
+    int64_t end = max_i64(w->request->count, 0) - 1; /* requested are 0 to end */
+    add(w, &d->out_of_reach, first, min_i64(last, -1));
+    add(w, &d->added, max_i64(first, 0), min_i64(last, end));
+    add(w, &d->replacements, max_i64(first, 0), min_i64(last, end));
+    add(w, &d->out_of_reach, max_i64(first, end + 1), last);
 }
 
 static void absent(struct walk *w, int64_t first, int64_t last)
 {
     for (; w->n_scope && w->scope->first <= last; w->scope++, w->n_scope--) {
-        if (w->scope->last >= first) absent_in_scope(w, most(first, w->scope->first), least(last, w->scope->last));
+        if (w->scope->last >= first) absent_in_scope(w, max_i64(first, w->scope->first), min_i64(last, w->scope->last));
         if (w->scope->last > last) return;
     }
 }

@@ -1,6 +1,7 @@
 #include "core/update/new_agents.h"
 
 #include "core/base/limits.h"
+#include "core/base/order.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/filter.h"
 #include "core/quota/quota.h"
@@ -55,12 +56,6 @@ static bool examine_host(const struct api_host_attributes *host, void *arg)
     return x->found.n < x->most;
 }
 
-static int compare_numbers(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-    return (x > y) - (x < y);
-}
-
 struct new_agents new_agents_find(const struct sched *s, const struct config *config, const struct diff *d,
                                   struct arena *a)
 {
@@ -79,7 +74,7 @@ struct new_agents new_agents_find(const struct sched *s, const struct config *co
     x.found.hosts = ARENA_ARRAY(a, struct str, (size_t)x.most);
     x.found.numbers = ARENA_ARRAY(a, int32_t, (size_t)x.most);
     store_each_host(s->store, examine_host, &x);
-    qsort(x.found.numbers, x.found.n, sizeof(*x.found.numbers), compare_numbers);
+    qsort(x.found.numbers, x.found.n, sizeof(*x.found.numbers), compare_i32);
     return x.found;
 }
 

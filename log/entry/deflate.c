@@ -1,5 +1,6 @@
 #include "log/entry/deflate.h"
 
+#include "core/base/endian.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/thrift/thrift.h"
@@ -85,11 +86,6 @@ void deflater_make(struct deflater *d, struct buf *plain, struct part *p, bool l
 
 /* ---- entries ---- */
 
-static void set_be32(uint8_t *at, size_t v)
-{
-    for (int i = 0; i < 4; i++) at[i] = (uint8_t)(v >> (24 - 8 * i));
-}
-
 void deflated_entry_begin(struct deflated_entry *e, struct buf *out)
 {
     const uint8_t head[HEAD_BYTES] = { TT_STRING, 0, ENTRY_DEFLATED }; /* deflated_entry_end() sets the length */
@@ -107,7 +103,7 @@ void deflated_entry_add(struct deflated_entry *e, const struct part *p)
 int deflated_entry_end(struct deflated_entry *e)
 {
     uint8_t sum[4];
-    set_be32(sum, e->adler);
+    put_be32(sum, e->adler);
     buf_add(e->out, sum, sizeof(sum));
     size_t n = e->out->len - e->start - HEAD_BYTES;
     buf_addc(e->out, TT_STOP);
@@ -115,7 +111,7 @@ int deflated_entry_end(struct deflated_entry *e)
         e->out->len = e->start;
         return ERR_TOO_BIG;
     }
-    set_be32(e->out->data + e->start + 3, n);
+    put_be32(e->out->data + e->start + 3, n);
     return 0;
 }
 

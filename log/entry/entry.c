@@ -1,5 +1,6 @@
 #include "log/entry/entry.h"
 
+#include "core/base/endian.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/store/config_references.h"
@@ -26,14 +27,9 @@ static void put_field(struct buf *out, enum ttype type, uint16_t id)
     buf_add(out, head, sizeof(head));
 }
 
-static void set_i32(uint8_t *at, uint32_t v)
-{
-    for (int i = 0; i < 4; i++) at[i] = (uint8_t)(v >> (24 - 8 * i));
-}
-
 static void put_i32(struct buf *out, uint32_t v)
 {
-    set_i32(buf_reserve(out, 4), v);
+    put_be32(buf_reserve(out, 4), v);
     buf_commit(out, 4);
 }
 
@@ -130,7 +126,7 @@ int entry_transaction_op(struct entry_transaction *t, const struct api_op *op)
 
 void entry_transaction_end(struct entry_transaction *t)
 {
-    set_i32(t->bytes.data + COUNT_AT, t->n_ops);
+    put_be32(t->bytes.data + COUNT_AT, t->n_ops);
     put_field(&t->bytes, TT_I32, TRANSACTION_VERSION);
     put_i32(&t->bytes, SCHEMA_VERSION);
     buf_addc(&t->bytes, TT_STOP);

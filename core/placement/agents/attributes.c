@@ -1,6 +1,7 @@
 #include "core/placement/agents/attributes.h"
 
 #include "core/base/hash.h"
+#include "core/base/order.h"
 #include "core/base/text.h"
 
 struct attribute_values host_attribute(const struct api_host_attributes *host, struct str name)
@@ -47,17 +48,12 @@ bool attribute_value_eq(struct str a, struct str b)
 
 enum { FEW_VALUES = 8, BYTES_PER_COMPARISON = 16, SKIPS_PER_COMPARISON = 16 };
 
-static int by_bytes(const void *a, const void *b)
-{
-    return str_cmp(*(const struct str *)a, *(const struct str *)b);
-}
-
 /* A number has many spellings, so only other values can be found by binary search. */
 bool attribute_value_in(struct str value, const struct str *values, uint32_t n)
 {
     double wanted, number;
     bool is_number = parse_scalar(value, &wanted);
-    if (!is_number && n > FEW_VALUES) return bsearch(&value, values, n, sizeof(*values), by_bytes) != NULL;
+    if (!is_number && n > FEW_VALUES) return bsearch(&value, values, n, sizeof(*values), compare_str) != NULL;
 
     for (uint32_t i = 0; i < n; i++)
         if (is_number ? parse_scalar(values[i], &number) && number == wanted : str_eq(value, values[i])) return true;

@@ -1,5 +1,6 @@
 #include "core/placement/offers/offer_index.h"
 
+#include "core/base/order.h"
 #include "core/store/store.h"
 
 #include <assert.h>
@@ -30,17 +31,12 @@ void offer_traits_init(struct offer_traits *t, const struct api_host_attributes 
         if (str_eq(host->attributes[i].name, STR("dedicated"))) t->is_shared = false;
 }
 
-static milli larger(milli a, milli b)
-{
-    return a > b ? a : b;
-}
-
 void offer_traits_join(struct offer_traits *sum, const struct offer_traits *t)
 {
     if (!t->takes) return;
     for (int k = 0; k < RES_KINDS; k++) {
-        sum->free[0][k] = larger(sum->free[0][k], t->free[0][k]);
-        sum->free[1][k] = larger(sum->free[1][k], t->free[1][k]);
+        sum->free[0][k] = max_i64(sum->free[0][k], t->free[0][k]);
+        sum->free[1][k] = max_i64(sum->free[1][k], t->free[1][k]);
     }
     for (int i = 0; i < ATTRIBUTE_WORDS; i++) sum->attributes.w[i] |= t->attributes.w[i];
     sum->takes |= t->takes;

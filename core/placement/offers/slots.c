@@ -1,5 +1,6 @@
 /* The statistics empty_slots_*: how many tasks of a certain size would fit into the offers that are held. Each offer is
  * counted when it comes and when it goes. */
+#include "core/base/order.h"
 #include "core/placement/placement_impl.h"
 
 #include "core/base/stats.h"
@@ -23,11 +24,6 @@ void slots_init(struct sched *s)
                                                           r ? "revocable_" : "", sizes[i].name);
 }
 
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 static bool is_dedicated(const struct offer *o)
 {
     for (uint32_t i = 0; i < o->n_attributes; i++)
@@ -43,7 +39,7 @@ static void count_slots(const struct sched *s, const struct bag *b, bool revocab
     milli disk_mb = bag_available(b, RES_DISK_MB, revocable, c);
     if (revocable && !c->enable_revocable_cpus) cpus = 0;
     for (int i = 0; i < SLOT_SIZES; i++)
-        ret[i] = least(cpus / sizes[i].cpus, least(ram_mb / sizes[i].ram_mb, disk_mb / sizes[i].disk_mb));
+        ret[i] = min_i64(cpus / sizes[i].cpus, min_i64(ram_mb / sizes[i].ram_mb, disk_mb / sizes[i].disk_mb));
 }
 
 static void add_to_stats(struct sched *s, const struct held_offer *o, int sign)

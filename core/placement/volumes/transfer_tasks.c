@@ -203,8 +203,7 @@ const char *copy_host_obstacle(struct sched *s, const struct api_persistent_volu
 
     struct buf why = { 0 };
     veto_text(&vetoes.v[0], &why);
-    struct str text = arena_str(&s->step.scratch, str_c(buf_cstr(&why)));
-    buf_release(&why);
+    struct str text = arena_take_buf(&s->step.scratch, &why);
     return text.p;
 }
 
