@@ -252,10 +252,7 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
-    for (struct map_link *l = s->edges->contacts.first, *next; l; l = next) {
-        next = l->next;
-        free_contact(s, (struct contact *)l);
-    }
+    while (s->edges->contacts.first) free_contact(s, (struct contact *)s->edges->contacts.first);
     departures_release(s);
     unreachable_ports_release(s);
     sched_timer_cancel(s, &s->edges->review);

@@ -61,8 +61,5 @@ void unreachable_ports_expire(struct sched *s)
 
 void unreachable_ports_release(struct sched *s)
 {
-    for (struct map_link *l = s->edges->unreachable.first, *next; l; l = next) {
-        next = l->next;
-        forget_job(s, l);
-    }
+    while (s->edges->unreachable.first) forget_job(s, s->edges->unreachable.first);
 }

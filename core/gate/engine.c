@@ -214,10 +214,7 @@ void gate_abandon(struct sched *s, struct replacement *r)
 
 static void withdraw_each(struct sched *s, const struct map *wishes)
 {
-    for (struct map_link *l = wishes->first, *next; l; l = next) {
-        next = l->next;
-        gate_withdraw(s, (struct replacement *)l);
-    }
+    while (wishes->first) gate_withdraw(s, (struct replacement *)wishes->first);
 }
 
 void gate_withdraw_all(struct sched *s, struct str job, enum gate_party party)

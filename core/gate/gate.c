@@ -43,11 +43,9 @@ static bool needs_room(const struct sched *s, const struct wish *w)
     return gate_checks(w, CHECK_ROOM) || gate_checks(w, CHECK_HOME);
 }
 
-/* A fit_leaves_fn, for an extra that would give its place to the successor: surge.h. */
-static bool is_spare_extra(const struct task *t, void *unused)
+/* Whether the task is an extra that would give its place to the successor: surge.h. */
+static bool is_spare_extra(const struct task *t)
 {
-    (void)unused;
-
     /* No extra is spare while a task of the job is pending, since that task may need the extra's place. */
     return t->is_extra && !store_job_of(t)->n_in[API_SCHEDULE_STATUS_PENDING];
 }
@@ -61,7 +59,7 @@ static bool is_removed(const struct task *t, void *replacement)
 
 static bool is_removed_or_spare(const struct task *t, void *replacement)
 {
-    return is_removed(t, replacement) || is_spare_extra(t, NULL);
+    return is_removed(t, replacement) || is_spare_extra(t);
 }
 
 static struct room_request request_room(struct sched *s, struct replacement *r)

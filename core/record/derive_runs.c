@@ -3,6 +3,7 @@
 #include "core/record/record_impl.h"
 
 #include "core/base/map.h"
+#include "core/tasks/tasks.h"
 
 #include <assert.h>
 
@@ -71,7 +72,7 @@ static uint32_t find_starts(const struct job *j, int64_t starts[LIMIT_JOB_RUNS])
 static bool is_final_attempt(const struct task *t)
 {
     /* A task that somebody has killed is not retried, however it ends. */
-    if (task_was_killing(t)) return true;
+    if (task_has_been_in(t, ST(KILLING))) return true;
 
     /* A failure is retried until the job's limit; -1 means forever. */
     if (t->status == API_SCHEDULE_STATUS_FAILED) {

@@ -74,8 +74,6 @@ struct api_stored_run *run_add(struct api_job_record *r, struct api_stored_run r
 /* Returns whether the outcome is worse than the run's so far, which it then replaces. */
 bool run_worsen(struct api_stored_run *run, enum api_job_reason outcome);
 void run_close(struct api_job_record *r, struct api_stored_run *run, int64_t finished_ms);
-/* Whether the task is KILLING, or has ever been. */
-bool task_was_killing(const struct task *t);
 /* What a final attempt means for its run. */
 enum api_job_reason attempt_outcome(const struct task *t);
 void runs_on_task_changed(struct sched *s, const struct task_changed *c);

@@ -4,6 +4,7 @@
 
 #include "core/base/text.h"
 #include "core/tasks/stop_cause.h"
+#include "core/tasks/tasks.h"
 #include "core/tasks/time_limit.h"
 
 #include <assert.h>
@@ -51,13 +52,6 @@ struct api_task_exit *task_exit(const struct task *t, struct arena *a)
     return e;
 }
 
-bool task_was_killing(const struct task *t)
-{
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_KILLING) return true;
-    return false;
-}
-
 enum api_job_reason attempt_outcome(const struct task *t)
 {
     /* A task that is killed before it has an agent is deleted, and never becomes terminal. */
@@ -66,7 +60,7 @@ enum api_job_reason attempt_outcome(const struct task *t)
     if (task_has_failed(t)) return API_JOB_REASON_RUN_FAILED;
 
     /* A command that exits with 0 when it is told to stop has not done its work. */
-    if (task_was_killing(t)) return API_JOB_REASON_RUN_KILLED;
+    if (task_has_been_in(t, ST(KILLING))) return API_JOB_REASON_RUN_KILLED;
 
     if (t->status == API_SCHEDULE_STATUS_FINISHED) return API_JOB_REASON_RUN_SUCCEEDED;
     return API_JOB_REASON_RUN_KILLED;

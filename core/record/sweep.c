@@ -4,8 +4,6 @@
 #include "core/sched/long_command.h"
 #include "core/tasks/launch_notices.h"
 
-static void sweep_batch(struct sched *s, struct sched_timer *t);
-
 static void keep_place(struct records *p, const struct api_job_key *key, int32_t number)
 {
     arena_release(&p->arena);

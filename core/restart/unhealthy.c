@@ -137,10 +137,7 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
-    for (struct map_link *l = s->ailing_jobs->all.first, *next; l; l = next) {
-        next = l->next;
-        forget_job(s, (struct ailing_job *)l);
-    }
+    while (s->ailing_jobs->all.first) forget_job(s, (struct ailing_job *)s->ailing_jobs->all.first);
     free(s->ailing_jobs);
 }
 

@@ -50,10 +50,7 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
-    for (struct map_link *l = s->full_disks->hosts.first, *next; l; l = next) {
-        next = l->next;
-        forget(s, &((struct full_disk *)l)->expiry);
-    }
+    while (s->full_disks->hosts.first) forget(s, &((struct full_disk *)s->full_disks->hosts.first)->expiry);
     free(s->full_disks);
 }
 

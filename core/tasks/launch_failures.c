@@ -5,6 +5,7 @@
 #include "core/store/task.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/status.h"
+#include "core/tasks/tasks.h"
 
 #define FETCH_FAILED "Failed to fetch all URIs"
 /* All that the executor of a group may report after a failed fetch: the agent kills the process that waits to start
@@ -119,16 +120,13 @@ const char *launch_advice(const struct status_update *u, const struct task *t)
 /* -1: it has never had an agent. */
 static int64_t assigned_ms(const struct task *t)
 {
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED) return t->events[i].timestamp_ms;
-    return -1;
+    const struct task_event *assigned = task_first_event(t, ST(ASSIGNED));
+    return assigned ? assigned->timestamp_ms : -1;
 }
 
 static bool had_executor(const struct task *t)
 {
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (status_in(t->events[i].status, ST(STARTING) | ST(RUNNING))) return true;
-    return false;
+    return task_has_been_in(t, ST(STARTING) | ST(RUNNING));
 }
 
 bool launch_lost_its_container(const struct status_update *u, const struct task *t, int64_t now_ms)

@@ -66,9 +66,7 @@ static bool awaits_check(const struct task *t, enum task_health health)
 
 bool task_has_run(const struct task *t)
 {
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_RUNNING) return true;
-    return false;
+    return task_has_been_in(t, ST(RUNNING));
 }
 
 /* The reason of a status update is not stored, so task_stop_cause() must find it in the state and the note. */

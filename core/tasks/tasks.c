@@ -261,55 +261,54 @@ void task_make_extra(struct sched *s, const struct task *t, int32_t instance)
     task_changed(s, save(s, d), (int)t->status, false);
 }
 
-/* The position of the task's first event with this status; n_events if it has none. */
-static uint32_t first_event(const struct task *t, enum api_schedule_status status)
+const struct task_event *task_first_event(const struct task *t, uint32_t states)
 {
-    uint32_t i = 0;
-    while (i < t->n_events && t->events[i].status != status) i++;
-    return i;
+    for (uint32_t i = 0; i < t->n_events; i++)
+        if (status_in(t->events[i].status, states)) return &t->events[i];
+    return NULL;
 }
 
-static const struct task *save_facts(struct sched *s, const struct task *t, uint32_t event,
+static const struct task *save_facts(struct sched *s, const struct task *t, const struct task_event *event,
                                      struct api_task_event_facts facts)
 {
     step_pin(&s->step, t); /* the store replaces it by the new version */
     struct api_scheduled_task *d = draft_of(s, t);
-    d->task_events[event].facts = draft_facts(s, facts);
+    d->task_events[event - t->events].facts = draft_facts(s, facts);
     return save(s, d);
 }
 
 void task_set_image_id(struct sched *s, const struct task *t, struct str id)
 {
-    uint32_t i = first_event(t, API_SCHEDULE_STATUS_ASSIGNED);
-    if (i == t->n_events) return;
+    const struct task_event *assigned = task_first_event(t, ST(ASSIGNED));
+    if (!assigned) return;
 
-    struct api_task_event_facts facts = *task_event_facts(&t->events[i]);
+    struct api_task_event_facts facts = *task_event_facts(assigned);
     facts.image_id = id;
-    (void)save_facts(s, t, i, facts);
+    (void)save_facts(s, t, assigned, facts);
 }
 
 bool task_command_runs(const struct task *t)
 {
-    uint32_t i = first_event(t, API_SCHEDULE_STATUS_STARTING);
-    return i < t->n_events && task_event_facts(&t->events[i])->command_runs;
+    const struct task_event *starting = task_first_event(t, ST(STARTING));
+    return starting && task_event_facts(starting)->command_runs;
 }
 
 int64_t task_command_began_ms(const struct task *t)
 {
     assert(task_command_runs(t));
-    const struct task_event *starting = &t->events[first_event(t, API_SCHEDULE_STATUS_STARTING)];
+    const struct task_event *starting = task_first_event(t, ST(STARTING));
     return starting->timestamp_ms + task_event_facts(starting)->wait_ms;
 }
 
 void task_set_command_runs(struct sched *s, const struct task *t)
 {
-    uint32_t i = first_event(t, API_SCHEDULE_STATUS_STARTING);
-    if (i == t->n_events || task_command_runs(t)) return;
+    const struct task_event *starting = task_first_event(t, ST(STARTING));
+    if (!starting || task_command_runs(t)) return;
 
-    struct api_task_event_facts facts = *task_event_facts(&t->events[i]);
+    struct api_task_event_facts facts = *task_event_facts(starting);
     facts.command_runs = true;
-    if (s->wall_ms > t->events[i].timestamp_ms) facts.wait_ms = s->wall_ms - t->events[i].timestamp_ms;
-    task_rewritten(s, save_facts(s, t, i, facts));
+    if (s->wall_ms > starting->timestamp_ms) facts.wait_ms = s->wall_ms - starting->timestamp_ms;
+    task_rewritten(s, save_facts(s, t, starting, facts));
 }
 
 void task_rewrite(struct sched *s, const struct task *t, const struct config *config)

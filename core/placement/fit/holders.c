@@ -7,6 +7,7 @@
 #include "core/placement/fit/retained.h"
 #include "core/placement/placement_impl.h"
 #include "core/tasks/reconcile.h"
+#include "core/tasks/tasks.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
@@ -108,17 +109,10 @@ static enum fit_verdict hold_fits(struct sched *s, const struct hold *h, struct 
 
 /* ---------------- holds that follow from the tasks ---------------- */
 
-static bool has_been_in(const struct task *t, uint32_t states)
-{
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (status_in(t->events[i].status, states)) return true;
-    return false;
-}
-
 bool pending_serves_drain(const struct sched *s, const struct pending_task *p)
 {
     if (!p) return false;
-    if (p->hold && p->hold->predecessor) return has_been_in(p->hold->predecessor, ST(DRAINING));
+    if (p->hold && p->hold->predecessor) return task_has_been_in(p->hold->predecessor, ST(DRAINING));
     const struct task *t = store_task(s->store, p->id);
     return t && t->is_extra && !store_job_of(t)->active_update && store_table_size(s->store, STORE_MAINTENANCE);
 }
@@ -149,10 +143,10 @@ static const struct task *find_predecessor(const struct sched *s, const struct t
         last = i < PREDECESSOR_LOOKS ? store_job_previous(j, last) : NULL;
     if (!last || !last->slave_id.p) return NULL;
 
-    if (j->cron && has_been_in(last, PLANNED_STOPS | ST(LOST)) && t->n_events)
+    if (j->cron && task_has_been_in(last, PLANNED_STOPS | ST(LOST)) && t->n_events)
         return t->events[0].timestamp_ms - task_last_event_ms(last) < cron_gap_ms(s) ? last : NULL;
     if (!last->config->api->is_service) return NULL;
-    bool was_given_up = has_been_in(last, ST(KILLING)) && !task_killing_update(last).p;
+    bool was_given_up = task_has_been_in(last, ST(KILLING)) && !task_killing_update(last).p;
     return t->config->is_per_agent || !was_given_up ? last : NULL;
 }
 
@@ -194,7 +188,7 @@ static bool deserves_hold(const struct sched *s, const struct standing *x, const
     if (x->volume && volume_has_other_role(s, x->volume)) return false;
     if (is_on_its_agent(x)) return status_in(x->task->status, PLANNED_STOPS);
     if (x->is_claim || (h && hold_is_promise(h))) return true;
-    if (!x->predecessor || has_been_in(x->predecessor, ST(PREEMPTING))) return false;
+    if (!x->predecessor || task_has_been_in(x->predecessor, ST(PREEMPTING))) return false;
 
     /* Give no hold to the retry of a preemptible batch task, or jobs that keep failing would fill the cluster. */
     if (x->config->api->is_service || x->predecessor->status != API_SCHEDULE_STATUS_FAILED) return true;
@@ -257,7 +251,7 @@ static bool is_long_gone(const struct sched *s, const struct task *t)
 static bool is_promised_by_stop(struct sched *s, const struct hold *h)
 {
     const struct task *before = h->predecessor;
-    if (!before || !has_been_in(before, PLANNED_STOPS) || has_been_in(before, ST(PREEMPTING))) return false;
+    if (!before || !task_has_been_in(before, PLANNED_STOPS) || task_has_been_in(before, ST(PREEMPTING))) return false;
     if (is_long_gone(s, before)) return false;
 
     if (hold_is_covered(s, h, h->agent_id)) return true;
@@ -273,7 +267,7 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
 {
     const struct task *t = x->task, *before = x->predecessor;
     bool is_new = !h->host;
-    bool knew_of_stop = h->predecessor && has_been_in(h->predecessor, PLANNED_STOPS);
+    bool knew_of_stop = h->predecessor && task_has_been_in(h->predecessor, PLANNED_STOPS);
     if (x->home.host)
         hold_move(s, h, x->home.host->host, x->home.id);
     else if (is_new && before)
@@ -306,7 +300,7 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
         set_state(s, h, HOLD_COMMITTED);
 
     /* The place of a victim has gone to another task. */
-    if (h->state == HOLD_PLACE && before && has_been_in(before, ST(PREEMPTING))) hold_enter(h, HOLD_LAPSED);
+    if (h->state == HOLD_PLACE && before && task_has_been_in(before, ST(PREEMPTING))) hold_enter(h, HOLD_LAPSED);
 
     follow_penalty(h, t);
     hold_set_task(h, t->slave_id.p ? NULL : pending_find(s, t->id));
@@ -390,7 +384,7 @@ static void on_timer(struct sched *s, struct sched_timer *t)
 
     /* Doubt a task that never started until it is reconciled: a failed leader may not have sent its launch. */
     bool is_unreported = h->doubt_until_ms && status_in(h->predecessor->status, ST(ASSIGNED) | PLANNED_STOPS) &&
-                         !has_been_in(h->predecessor, ST(STARTING) | ST(RUNNING));
+                         !task_has_been_in(h->predecessor, ST(STARTING) | ST(RUNNING));
     const struct job *j = store_job(s->store, h->config->api->job);
     if (j && review(s, &j->key, h->instance, is_unreported ? OFFER_LEAD_MS : 0)) return;
     if (!outlasts_task(s, h, j)) hold_end(s, h);
@@ -494,7 +488,7 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
 static void return_to_old_place(struct sched *s, struct hold *h)
 {
     const struct task *before = h->predecessor;
-    if (!before || !has_been_in(before, PLANNED_STOPS) || task_age_ms(s, before) > PROMISE_MS) return;
+    if (!before || !task_has_been_in(before, PLANNED_STOPS) || task_age_ms(s, before) > PROMISE_MS) return;
     struct fit_agent old = fit_agent_of_task(s, before);
     if (!old.host || !host_is_in_service(old.host) || config_is_pinned(h->config)) return;
     if (hold_is_covered(s, h, old.id) && filter_host(old.host, h->config->api)) hold_move(s, h, old.host->host, old.id);
