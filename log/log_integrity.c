@@ -1,8 +1,6 @@
-#include "core/base/err.h"
 #include "core/base/logline.h"
 #include "log/log_internal.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <libdeflate.h>
 

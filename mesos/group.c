@@ -8,7 +8,6 @@
 #include "core/launch/check_headers.h"
 #include "core/launch/script.h"
 #include "core/launch/task_members.h"
-#include "core/store/task.h"
 #include "core/launch/task_group.h"
 
 #include <assert.h>

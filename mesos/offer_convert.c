@@ -4,7 +4,6 @@
 
 #include "core/base/buf.h"
 #include "core/base/limits.h"
-#include "core/base/stats.h"
 
 #include "core/placement/offers/resources.h"
 

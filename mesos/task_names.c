@@ -1,7 +1,6 @@
 #include "mesos/task_names.h"
 
 #include "mesos/container.h"
-#include "mesos/proto.h"
 
 #include "core/launch/names.h"
 #include "net/addr.h"

@@ -3,7 +3,6 @@
 #include "core/addresses/addresses_impl.h"
 
 #include "core/base/logline.h"
-#include "core/base/text.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/freed_ports.h"
 #include "core/status/problems.h"

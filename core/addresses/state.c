@@ -1,7 +1,6 @@
 /* getAddressState: the feed of the jobs with addresses, and of the machines that follow it. */
 #include "core/addresses/addresses_impl.h"
 
-#include "core/base/text.h"
 #include "core/launch/names.h"
 #include "core/store/config_ports.h"
 #include "core/store/job_names.h"

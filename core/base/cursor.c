@@ -1,7 +1,5 @@
 #include "core/base/cursor.h"
 
-#include <stddef.h>
-
 void cursor_begin(struct cursor *c, struct cursor **cursors, const void *first, uint32_t n)
 {
     cursor_end(c);

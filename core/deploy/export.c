@@ -1,8 +1,6 @@
 /* exportJob and exportJobVersion: a version, a cron template, the active tasks of a job, or else what its record says,
  * as a job file. */
-#include "core/base/text.h"
 #include "core/deploy/deploy.h"
-#include "core/deploy/deployment.h"
 #include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/ranges.h"

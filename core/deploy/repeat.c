@@ -2,7 +2,6 @@
 #include "core/deploy/deployment.h"
 #include "core/jobspec/jobspec.h"
 #include "core/store/job_versions.h"
-#include "core/thrift/job_options.h"
 
 enum { MAX_OPTIONS = 32 }; /* bounds the comparison; a job file gives only a few */
 

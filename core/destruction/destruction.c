@@ -5,7 +5,6 @@
 #include "core/certificates/certificates.h"
 #include "core/deploy/deployment.h"
 #include "core/destruction/inventory.h"
-#include "core/jobs/checks.h"
 #include "core/offsite/offsite_impl.h"
 #include "core/placement/placement.h"
 #include "core/placement/volumes/directory_upkeep.h"

@@ -3,7 +3,6 @@
  * edge. */
 #include "core/edges/edges_impl.h"
 
-#include "core/base/text.h"
 #include "core/routes/reach.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"

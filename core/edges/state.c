@@ -1,7 +1,6 @@
 /* getEdgeState: the feed of the jobs with routes. */
 #include "core/edges/edges_impl.h"
 
-#include "core/base/text.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/flapping.h"
 #include "core/tasks/kills.h"

@@ -1,6 +1,5 @@
 #include "core/jobs/data_warnings.h"
 
-#include "core/launch/sandbox.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_backup.h"
 #include "core/volumes/volumes.h"

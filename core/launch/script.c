@@ -1,6 +1,5 @@
 #include "core/launch/script.h"
 
-#include "core/base/text.h"
 #include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/shared_storage.h"

@@ -3,7 +3,6 @@
 #include "core/base/limits.h"
 #include "core/launch/script.h"
 #include "core/thrift/job_key.h"
-#include "core/thrift/job_options.h"
 
 #include "scripts.gen.h"
 

@@ -4,7 +4,6 @@
 #include "core/operation/operation.h"
 #include "core/sched/group_support.h"
 #include "core/store/volume_records.h"
-#include "core/volumes/directories.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -10,12 +10,9 @@
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
-#include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
 #include "core/tasks/update_configs.h"
 #include "core/update/canary.h"
-
-#include <assert.h>
 
 enum {
     RETRY_MS = 2000,            /* of a visit that had to wait */

@@ -1,8 +1,6 @@
 /* What each command means for the record of its job. The command has checked the record before it changed anything. */
 #include "core/record/record_impl.h"
 
-#include "core/store/update_status.h"
-
 #include <assert.h>
 
 /* Aurora's client waits 254 s at most for the tasks of one batch before it kills the next. */

@@ -3,7 +3,6 @@
 #include "core/base/ipv4.h"
 #include "core/launch/plan.h"
 #include "core/record/facts.h"
-#include "core/record/record_impl.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/release_marks.h"

@@ -15,8 +15,6 @@
 #include "core/thrift/job_options.h"
 #include "core/thrift/release_marks.h"
 
-#include <assert.h>
-
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 
 struct admission {

@@ -2,7 +2,6 @@
 #include "core/release/release_impl.h"
 
 #include "core/gate/surge.h"
-#include "core/jobs/checks.h"
 #include "core/record/images.h"
 #include "core/routes/routes.h"
 #include "core/sched/long_command.h"

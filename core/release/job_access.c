@@ -1,7 +1,6 @@
 /* How a release examines a job, and steers its update. */
 #include "core/release/release_impl.h"
 
-#include "core/jobs/checks.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
 #include "core/sched/long_command.h"

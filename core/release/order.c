@@ -2,7 +2,6 @@
  * follows from the stored release, so every leader agrees. */
 #include "core/release/release_impl.h"
 
-#include "core/tasks/tasks.h"
 #include "core/thrift/task_data.h"
 #include "core/update/engine.h"
 

@@ -3,7 +3,6 @@
  * slices; meanwhile the tasks are neither in the store nor in the log. When it has been compressed and is known to fit
  * into the log, one step adds the tasks to the store and the transaction to the log. The features hear of the tasks in
  * slices again. */
-#include "core/base/buf.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"

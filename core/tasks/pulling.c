@@ -2,8 +2,6 @@
 
 #include "core/base/limits.h"
 #include "core/launch/plan.h"
-#include "core/store/task.h"
-#include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
 
 enum { USUAL_START_MS = 5000, EXAMINED_TASKS = 16 };

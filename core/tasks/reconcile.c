@@ -4,7 +4,6 @@
  *
  * A scheduler or a master that dies may take launches with it that are in the log, but have not reached an agent. So
  * after each registration, the tasks that were ASSIGNED then are asked about until Mesos has responded for all. */
-#include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"

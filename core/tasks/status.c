@@ -17,7 +17,6 @@
 #include "core/tasks/tasks.h"
 #include "core/tasks/time_limit.h"
 #include "core/tasks/unreachable.h"
-#include "core/thrift/command_task.h"
 #include "core/thrift/task_messages.h"
 
 static const enum api_schedule_status meaning[MESOS_STATES] = {

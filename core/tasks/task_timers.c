@@ -13,8 +13,6 @@
 #include "core/tasks/unreachable.h"
 #include "core/thrift/task_data.h"
 
-#include <assert.h>
-
 /* States in which something happens by the passing of time alone. */
 #define TASKS_TIMED (TASKS_TRANSIENT | ST(PARTITIONED) | ST(THROTTLED))
 

@@ -9,9 +9,7 @@
 #include "core/tasks/downloads.h"
 #include "core/tasks/flapping.h"
 #include "core/tasks/kills.h"
-#include "core/tasks/stop_cause.h"
 #include "core/tasks/time_limit.h"
-#include "core/thrift/availability_options.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_messages.h"
 

@@ -1,7 +1,6 @@
 #include "core/tasks/update_configs.h"
 
 #include "core/store/update_status.h"
-#include "core/tasks/tasks.h"
 
 bool update_turned_back(const struct api_job_update_details *d)
 {

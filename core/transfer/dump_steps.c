@@ -4,7 +4,6 @@
 #include "core/base/text.h"
 #include "core/launch/script.h"
 #include "core/record/images.h"
-#include "core/record/record.h"
 #include "core/store/new_tasks.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/status.h"

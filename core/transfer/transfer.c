@@ -9,7 +9,6 @@
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/facts.h"
-#include "core/record/record.h"
 #include "core/store/operation_records.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/kills.h"

@@ -2,7 +2,6 @@
  * holds the lock from when it could begin to copy. */
 #include "core/transfer/transfer_impl.h"
 
-#include "core/operation/migrations.h"
 #include "core/record/record.h"
 #include "core/record/undone_runs.h"
 #include "core/store/feature_records.h"

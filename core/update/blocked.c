@@ -5,7 +5,6 @@
 #include "core/placement/fit/filter.h"
 #include "core/placement/fit/fit.h"
 #include "core/quota/quota.h"
-#include "core/tasks/availability.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/update/engine.h"

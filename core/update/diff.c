@@ -5,8 +5,6 @@
 #include "core/jobspec/jobspec.h"
 #include "core/placement/fit/filter.h"
 
-#include <assert.h>
-
 /* Goes through the ids from the lowest to the highest, in turns of absent ranges and present instances. */
 struct walk {
     const struct diff_request *request;

@@ -12,8 +12,6 @@
 #include "core/tasks/update_configs.h"
 #include "core/thrift/task_routes.h"
 
-#include <assert.h>
-
 /* From the stop signal to the first attempt, so that a program that exits promptly never meets its successor; and
  * between attempts. */
 enum { ATTEMPT_MS = 1000 };

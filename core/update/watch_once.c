@@ -2,7 +2,6 @@
  * check, the others need only pass theirs; the verdict at the release's end watches them together. The release says so
  * in the job's record (ReleaseWatch in storage.thrift). */
 #include "core/gate/surge.h"
-#include "core/record/record.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/task_routes.h"
 #include "core/traffic/traffic.h"

@@ -11,7 +11,6 @@
 
 #include <cjson/cJSON.h>
 #include <stdlib.h>
-#include <time.h>
 #include <utlist.h>
 
 int endpoint_reject(struct control *c, int status, const char *fmt, ...)

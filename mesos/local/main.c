@@ -12,7 +12,6 @@
 #include "mesos/output/program.h"
 #include "mesos/transfer/program.h"
 
-#include <arpa/inet.h>
 #include <assert.h>
 #include <signal.h>
 #include <stdio.h>

@@ -17,7 +17,6 @@
 
 #include "mesos/scheduler.pb-c.h"
 
-#include <arpa/inet.h>
 #include <cjson/cJSON.h>
 #include <assert.h>
 #include <errno.h>
@@ -25,7 +24,6 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 /* DEATH_MS gives the answer to the request for the fail-over the time to leave. */

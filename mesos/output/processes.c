@@ -2,7 +2,6 @@
 
 #include "mesos/output/paths.h"
 
-#include "core/base/text.h"
 #include "core/launch/shared_storage.h"
 
 #include <fcntl.h>

@@ -14,7 +14,6 @@
 #include "core/thrift/task_data.h"
 
 #include <curl/curl.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>

@@ -1,7 +1,6 @@
 #include "core/placement/agents/black_holes.h"
 
 #include "core/base/hash.h"
-#include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/placement/placement_impl.h"

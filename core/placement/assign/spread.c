@@ -12,7 +12,6 @@
  * Scaling down keeps the lowest instance numbers, so every prefix of them must be spread too. An agent takes its share
  * in one go, but gets the numbers that it would get if tasks were dealt out one by one: 0, 3, 6, then 1, 4, 7. */
 #include "core/placement/assign/assignment.h"
-#include "core/sched/long_command.h"
 #include "core/tasks/creation.h"
 
 #include <assert.h>

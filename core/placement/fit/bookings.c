@@ -6,7 +6,6 @@
 #include "core/placement/assign/assignment.h"
 #include "core/placement/assign/job_hosts.h"
 #include "core/placement/fit/bookings.h"
-#include "core/placement/placement_impl.h"
 #include "core/volumes/copies.h"
 
 #include <utlist.h>

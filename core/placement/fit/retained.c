@@ -4,7 +4,6 @@
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/placement_impl.h"
 #include "core/placement/preemption/victims.h"
-#include "core/tasks/tasks.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/placement/fit/filter.h"

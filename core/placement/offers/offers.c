@@ -1,5 +1,4 @@
 /* The offers that we hold, at most one per agent, in the order in which they are tried. Old ones are declined. */
-#include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"

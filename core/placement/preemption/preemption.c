@@ -12,7 +12,6 @@
  * task may only seem to fit nowhere. */
 #include "core/base/limits.h"
 #include "core/operation/migrations.h"
-#include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/placement/placement_impl.h"
 #include "core/placement/preemption/victims.h"

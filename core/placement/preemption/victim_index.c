@@ -1,11 +1,8 @@
 #include "core/placement/preemption/victim_index.h"
 
 #include "core/base/limits.h"
-#include "core/placement/fit/fixed_ports.h"
 #include "core/placement/placement_impl.h"
 #include "core/placement/preemption/victims.h"
-
-#include <assert.h>
 
 /* A host has one agent, except in test clusters. There, some of its agents are enough. */
 enum { HOST_AGENTS = 8 };

@@ -16,8 +16,6 @@
 #include "core/tasks/brake.h"
 #include "core/thrift/job_key.h"
 
-#include <assert.h>
-
 /* ---------------- what there is ---------------- */
 
 /* What Mesos gets back when the task ends: the overhead of the executor only for kinds that the task asks for, see

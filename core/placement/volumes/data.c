@@ -1,6 +1,5 @@
 #include "core/placement/volumes/data.h"
 
-#include "core/base/limits.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/task_members.h"
 #include "core/placement/agents/agent_roster.h"
@@ -8,7 +7,6 @@
 #include "core/placement/assign/assignment.h"
 #include "core/placement/fit/bookings.h"
 #include "core/tasks/status.h"
-#include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
 #include "core/volumes/volume_check.h"
 

@@ -8,10 +8,8 @@
 
 #include "core/json/write.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { DISK_OF_DATA, DISK_OF_IMAGES, DISK_OF_SYSTEM, DISKS };

@@ -3,16 +3,12 @@
 #include "core/base/text.h"
 #include "core/launch/names.h"
 #include "mesos/local/agent/process/cgroups.h"
-#include "mesos/local/agent/sandbox/files.h"
 #include "mesos/output/arrivals.h"
 #include "mesos/proto.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/param.h>
-#include <time.h>
 
 /* The kernel's id of this boot, and when process 1 has started: a machine may itself be a container. */
 static char *boot_id(void)

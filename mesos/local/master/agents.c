@@ -5,7 +5,6 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
-#include "core/base/uuid.h"
 #include "mesos/proto.h"
 
 #include <assert.h>

@@ -3,7 +3,6 @@
 #include "mesos/local/master/validate.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 /* An ACCEPT in progress. `remaining` is what its tasks have not taken yet. */
 struct launch {

@@ -1,10 +1,8 @@
 #include "mesos/local/master/resources.h"
 
-#include "core/base/err.h"
 #include "mesos/proto.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <math.h>
 #include <stdlib.h>
 #include <uthash.h>

@@ -1,6 +1,5 @@
 #include "mesos/local/agent/process/guard.h"
 
-#include "core/base/buf.h"
 #include "core/base/err.h"
 #include "mesos/local/agent/process/cgroups.h"
 

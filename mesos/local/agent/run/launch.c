@@ -15,7 +15,6 @@
 #include "core/launch/transfer_task.h"
 
 #include <assert.h>
-#include <unistd.h>
 
 enum { ADMISSION_POLL_MS = 20 };
 

@@ -13,7 +13,6 @@
 
 #include <assert.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* An engine reports the end by signal N as this status plus N. */

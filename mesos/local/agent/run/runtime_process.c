@@ -3,7 +3,6 @@
 
 #include "mesos/local/agent/disk/storage.h"
 #include "mesos/local/agent/disk/transfer.h"
-#include "mesos/local/agent/environment.h"
 #include "mesos/local/agent/sandbox/executor_log.h"
 #include "mesos/output/paths.h"
 

@@ -1,7 +1,5 @@
 #include "mesos/local/agent/sandbox/fetcher.h"
 
-#include "core/base/alloc.h"
-
 #include "mesos/local/agent/process/words.h"
 #include "scripts.gen.h"
 
