@@ -30,9 +30,7 @@ int zk_url_parse(const char *url, struct zk_url *ret)
     if (strncmp(url, "zk://", 5) != 0) return ERR_MALFORMED;
     const char *p = url + 5, *slash = strchr(p, '/');
     if (!slash || !slash[1]) return ERR_MALFORMED;
-    const char *at = NULL;
-    for (const char *q = p; q < slash; q++)
-        if (*q == '@') at = q; /* the last one, since passwords may contain '@' */
+    const char *at = memrchr(p, '@', (size_t)(slash - p)); /* the last one, since passwords may contain '@' */
     struct zk_url u = { 0 };
     if (at && copy_part(u.credentials, sizeof(u.credentials), p, (size_t)(at - p))) return ERR_MALFORMED;
     if (at) p = at + 1;

@@ -224,19 +224,12 @@ static void make_member(struct zk_election *e)
     buf_release(&json);
 }
 
-/* The watch on the children reports a success, and a new connection lists them again. */
-static void ignore_result(const struct zk_result *r, void *arg)
-{
-    (void)r;
-    (void)arg;
-}
-
 static void delete_node(struct zk_election *e, const char *name)
 {
     if (!name) return;
     struct buf p = { 0 };
     child_path(e, name, &p);
-    zk_delete(e->cfg.session, buf_cstr(&p), ignore_result, NULL);
+    zk_delete(e->cfg.session, buf_cstr(&p), NULL, NULL);
     buf_release(&p);
 }
 
@@ -244,7 +237,7 @@ static void make_pin(struct zk_election *e)
 {
     struct buf p = { 0 };
     child_path(e, e->pin, &p);
-    zk_create(e->cfg.session, buf_cstr(&p), str_c(e->host), ZK_EPHEMERAL_NODE, ignore_result, NULL);
+    zk_create(e->cfg.session, buf_cstr(&p), str_c(e->host), ZK_EPHEMERAL_NODE, NULL, NULL);
     buf_release(&p);
 }
 
@@ -493,7 +486,7 @@ void zk_election_evict(struct zk_election *e)
 
     /* Our server may have shared a machine with the leader. A live one responds to a read without waiting for a
      * disk. */
-    zk_get(e->cfg.session, e->path, ignore_result, NULL);
+    zk_get(e->cfg.session, e->path, NULL, NULL);
     zk_expect_response(e->cfg.session, EVICTION_RESPONSE_MS);
 
     for (size_t at = 0; at < e->ahead.len;) {

@@ -305,12 +305,6 @@ void zk_group_join(struct zk_group *g, struct str data)
     if (zk_connected(g->cfg.session)) begin(g);
 }
 
-static void on_left(const struct zk_result *r, void *arg)
-{
-    (void)r;
-    (void)arg;
-}
-
 static void on_timer_closed(uv_handle_t *h)
 {
     free(h);
@@ -325,7 +319,7 @@ void zk_group_free(struct zk_group *g)
     if (g->own >= 0) {
         struct buf path = { 0 };
         buf_addf(&path, "%s/%s%s%010d", g->path, g->label ? g->label : "", g->label ? "_" : "", g->own);
-        zk_delete(g->cfg.session, buf_cstr(&path), on_left, NULL);
+        zk_delete(g->cfg.session, buf_cstr(&path), NULL, NULL);
         buf_release(&path);
     }
     uv_close((uv_handle_t *)g->retry, on_timer_closed);

@@ -8,11 +8,12 @@ enum { REQUESTS_MAX = 10000 }; /* under way at once */
 struct zk_request {
     struct zk_request *prev, *next;
     struct zk_session *z; /* NULL: abandoned, the session is being closed */
-    zk_cb cb;             /* NULL: forgotten */
+    zk_cb cb;             /* NULL: none, or forgotten */
     void *arg;
     struct zk_watch *watch;
     uint64_t sent_ms; /* or earlier */
-    char *path;       /* zk_ensure_path(): the node, which may exist already */
+    struct buf path;  /* with the chroot */
+    bool may_exist;   /* for zk_ensure_path() */
 };
 
 struct zk_watch {
@@ -50,14 +51,22 @@ static int err_of(int rc)
 
 /* ---- requests ---- */
 
-static struct zk_request *request_new(struct zk_session *z, zk_cb cb, void *arg)
+static void add_full_path(struct buf *out, const struct zk_session *z, const char *path)
+{
+    buf_addf(out, "%s%s", z->chroot, z->chroot[0] && strcmp(path, "/") == 0 ? "" : path);
+}
+
+/* Unless it returns NULL, it enters the client, and request_sent() must follow. */
+static struct zk_request *request_begin(struct zk_session *z, const char *path, zk_cb cb, void *arg)
 {
     if (!zk_connected(z) || z->requests.n >= REQUESTS_MAX) return NULL;
     struct zk_request *r = xcalloc(1, sizeof(*r));
     *r = (struct zk_request){ .next = z->requests.first, .z = z, .cb = cb, .arg = arg, .sent_ms = uv_now(z->loop) };
+    add_full_path(&r->path, z, path);
     if (r->next) r->next->prev = r;
     z->requests.first = r;
     z->requests.n++;
+    zk_enter_client(z);
     return r;
 }
 
@@ -71,7 +80,7 @@ static void request_free(struct zk_request *r)
         if (r->next) r->next->prev = r->prev;
         r->z->requests.n--;
     }
-    free(r->path);
+    buf_release(&r->path);
     free(r);
 }
 
@@ -102,7 +111,7 @@ static bool proves_session(int rc)
 
 static void finish(struct zk_request *r, struct zk_result *res, int rc)
 {
-    res->err = rc == ZNODEEXISTS && r->path ? 0 : err_of(rc);
+    res->err = rc == ZNODEEXISTS && r->may_exist ? 0 : err_of(rc);
     struct zk_session *z = r->z;
     zk_cb cb = r->cb;
     void *arg = r->arg;
@@ -124,7 +133,7 @@ static void on_exists(int rc, const struct Stat *stat, const void *data)
  * node exists. True: the request goes on by asking whether it does. */
 static bool asks_if_exists(struct zk_request *r, int rc)
 {
-    return rc == ZNOAUTH && r->path && r->z && zoo_aexists(r->z->zh, r->path, 0, on_exists, r) == ZOK;
+    return rc == ZNOAUTH && r->may_exist && r->z && zoo_aexists(r->z->zh, buf_cstr(&r->path), 0, on_exists, r) == ZOK;
 }
 
 static void on_string(int rc, const char *value, const void *data)
@@ -195,11 +204,7 @@ static void on_watch(zhandle_t *zh, int type, int state, const char *path, void 
 
 void zk_free_watches(struct zk_session *z)
 {
-    for (struct zk_watch *w = z->requests.watches, *next; w; w = next) {
-        next = w->next;
-        free(w);
-    }
-    z->requests.watches = NULL;
+    while (z->requests.watches) watch_free(z, z->requests.watches);
 }
 
 void zk_abandon_requests(struct zk_session *z)
@@ -224,82 +229,57 @@ void zk_forget(struct zk_session *z, void *arg)
 
 /* ---- calls ---- */
 
-static void full_path(const struct zk_session *z, const char *path, struct buf *out)
+/* `rc` is what the client has returned. */
+static int request_sent(struct zk_session *z, struct zk_request *r, int rc)
 {
-    buf_addf(out, "%s%s", z->chroot, z->chroot[0] && strcmp(path, "/") == 0 ? "" : path);
-}
-
-static int start(struct zk_session *z, struct zk_request *r, int rc)
-{
+    zk_leave_client(z);
     if (rc == ZOK) return 0;
     if (r->watch) watch_free(z, r->watch);
     request_free(r);
     return err_of(rc);
 }
 
-static int create_full(struct zk_session *z, const char *full, struct str data, int flags, zk_cb cb, void *arg)
+static int create(struct zk_session *z, struct zk_request *r, struct str data, int flags)
 {
     enum { PERM_READ = 1, PERM_ALL = 31 }; /* ZooKeeper's bits; the client's names of them are no constants */
     static struct ACL open_acl[] = { { PERM_ALL, { (char *)"world", (char *)"anyone" } } };
     static struct ACL own_acl[] = { { PERM_READ, { (char *)"world", (char *)"anyone" } },
                                     { PERM_ALL, { (char *)"auth", (char *)"" } } };
     struct ACL_vector acl = z->digest ? (struct ACL_vector){ 2, own_acl } : (struct ACL_vector){ 1, open_acl };
-    struct zk_request *r = request_new(z, cb, arg);
-    if (!r) return ERR_CLOSED;
     int f = (flags & ZK_EPHEMERAL_NODE ? ZOO_EPHEMERAL : 0) | (flags & ZK_SEQUENTIAL ? ZOO_SEQUENCE : 0);
-    zk_enter_client(z);
-    int rc = zoo_acreate(z->zh, full, data.p ? data.p : "", (int)data.n, &acl, f, on_string, r);
-    zk_leave_client(z);
-    return start(z, r, rc);
+    int rc = zoo_acreate(z->zh, buf_cstr(&r->path), data.p ? data.p : "", (int)data.n, &acl, f, on_string, r);
+    return request_sent(z, r, rc);
 }
 
 int zk_create(struct zk_session *z, const char *path, struct str data, int flags, zk_cb cb, void *arg)
 {
-    struct buf full = { 0 };
-    full_path(z, path, &full);
-    int rc = create_full(z, buf_cstr(&full), data, flags, cb, arg);
-    buf_release(&full);
-    return rc;
+    struct zk_request *r = request_begin(z, path, cb, arg);
+    return r ? create(z, r, data, flags) : ERR_CLOSED;
 }
 
 int zk_delete(struct zk_session *z, const char *path, zk_cb cb, void *arg)
 {
-    struct zk_request *r = request_new(z, cb, arg);
+    struct zk_request *r = request_begin(z, path, cb, arg);
     if (!r) return ERR_CLOSED;
-    struct buf full = { 0 };
-    full_path(z, path, &full);
-    zk_enter_client(z);
-    int rc = zoo_adelete(z->zh, buf_cstr(&full), -1, on_void, r);
-    zk_leave_client(z);
-    buf_release(&full);
-    return start(z, r, rc);
+    int rc = zoo_adelete(z->zh, buf_cstr(&r->path), -1, on_void, r);
+    return request_sent(z, r, rc);
 }
 
 int zk_set(struct zk_session *z, const char *path, struct str data, int32_t version, zk_cb cb, void *arg)
 {
-    struct zk_request *r = request_new(z, cb, arg);
+    struct zk_request *r = request_begin(z, path, cb, arg);
     if (!r) return ERR_CLOSED;
-    struct buf full = { 0 };
-    full_path(z, path, &full);
-    zk_enter_client(z);
-    int rc = zoo_aset(z->zh, buf_cstr(&full), data.p ? data.p : "", (int)data.n, version, on_stat, r);
-    zk_leave_client(z);
-    buf_release(&full);
-    return start(z, r, rc);
+    int rc = zoo_aset(z->zh, buf_cstr(&r->path), data.p ? data.p : "", (int)data.n, version, on_stat, r);
+    return request_sent(z, r, rc);
 }
 
 int zk_get_watch(struct zk_session *z, const char *path, void (*changed)(void *arg), zk_cb cb, void *arg)
 {
-    struct zk_request *r = request_new(z, cb, arg);
+    struct zk_request *r = request_begin(z, path, cb, arg);
     if (!r) return ERR_CLOSED;
     if (changed) r->watch = watch_new(z, changed, arg);
-    struct buf full = { 0 };
-    full_path(z, path, &full);
-    zk_enter_client(z);
-    int rc = zoo_awget(z->zh, buf_cstr(&full), changed ? on_watch : NULL, r->watch, on_data, r);
-    zk_leave_client(z);
-    buf_release(&full);
-    return start(z, r, rc);
+    int rc = zoo_awget(z->zh, buf_cstr(&r->path), changed ? on_watch : NULL, r->watch, on_data, r);
+    return request_sent(z, r, rc);
 }
 
 int zk_get(struct zk_session *z, const char *path, zk_cb cb, void *arg)
@@ -309,16 +289,11 @@ int zk_get(struct zk_session *z, const char *path, zk_cb cb, void *arg)
 
 int zk_children_watch(struct zk_session *z, const char *path, void (*changed)(void *arg), zk_cb cb, void *arg)
 {
-    struct zk_request *r = request_new(z, cb, arg);
+    struct zk_request *r = request_begin(z, path, cb, arg);
     if (!r) return ERR_CLOSED;
     if (changed) r->watch = watch_new(z, changed, arg);
-    struct buf full = { 0 };
-    full_path(z, path, &full);
-    zk_enter_client(z);
-    int rc = zoo_awget_children(z->zh, buf_cstr(&full), changed ? on_watch : NULL, r->watch, on_strings, r);
-    zk_leave_client(z);
-    buf_release(&full);
-    return start(z, r, rc);
+    int rc = zoo_awget_children(z->zh, buf_cstr(&r->path), changed ? on_watch : NULL, r->watch, on_strings, r);
+    return request_sent(z, r, rc);
 }
 
 int zk_children(struct zk_session *z, const char *path, zk_cb cb, void *arg)
@@ -330,31 +305,24 @@ int zk_children(struct zk_session *z, const char *path, zk_cb cb, void *arg)
 
 /* Only the answer for the last node counts. Parents may exist, or refuse the create, and ZooKeeper handles a session's
  * requests in order. */
-static void on_parent(const struct zk_result *r, void *arg)
-{
-    (void)r;
-    (void)arg;
-}
-
 int zk_ensure_path(struct zk_session *z, const char *path, zk_cb cb, void *arg)
 {
     struct buf full = { 0 };
-    full_path(z, path, &full);
-    char *text = xstrdup(buf_cstr(&full));
-    buf_release(&full);
+    add_full_path(&full, z, path);
+    const char *text = buf_cstr(&full);
     int rc = 0;
-    for (char *p = strchr(text + 1, '/'); p && !rc; p = strchr(p + 1, '/')) {
-        *p = 0;
-        rc = create_full(z, text, STR(""), ZK_PERSISTENT, on_parent, NULL);
-        *p = '/';
+    for (const char *p = strchr(text + 1, '/'); p && !rc; p = strchr(p + 1, '/')) {
+        struct zk_request *parent = request_begin(z, path, NULL, NULL);
+        if (parent) parent->path.len = (size_t)(p - text);
+        rc = parent ? create(z, parent, STR(""), ZK_PERSISTENT) : ERR_CLOSED;
     }
-    if (!rc) rc = create_full(z, text, STR(""), ZK_PERSISTENT, cb, arg);
-    if (rc) {
-        free(text);
-        return rc;
-    }
-    z->requests.first->path = text;
-    return 0;
+    buf_release(&full);
+    if (rc) return rc;
+
+    struct zk_request *r = request_begin(z, path, cb, arg);
+    if (!r) return ERR_CLOSED;
+    r->may_exist = true;
+    return create(z, r, STR(""), ZK_PERSISTENT);
 }
 
 void zk_refusal(const struct zk_session *z, const char *what, const char *path, struct buf *out)

@@ -72,7 +72,7 @@ struct zk_result {
     const struct str *names; /* children, unordered */
     uint32_t n_names;
 };
-typedef void (*zk_cb)(const struct zk_result *r, void *arg);
+typedef void (*zk_cb)(const struct zk_result *r, void *arg); /* may be NULL */
 
 /* Requests. cb is called once, after the call has returned, with data that is valid until cb returns. If the call
  * itself fails (ERR_CLOSED: not connected), cb is not called. Before a user is freed, zk_forget() cancels its
