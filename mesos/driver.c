@@ -210,7 +210,7 @@ void driver_fatal(struct driver *d, const char *why)
         Mesos__FrameworkID id = MESOS__FRAMEWORK_ID__INIT;
         id.value = (char *)d->framework_id.p;
         m.framework_id = &id;
-        driver_send(d, "mesos.internal.DeactivateFrameworkMessage", &m);
+        driver_send(d, &m);
     }
     enter(d, MOVE_END);
     if (!d->closing) d->c.on_fatal(why, d->c.arg);
@@ -223,8 +223,9 @@ bool driver_is_master(const struct driver *d, const struct upid *from)
     return d->state != REG_DETACHED && upid_eq(&d->master, from);
 }
 
-void driver_send(struct driver *d, const char *name, const void *message)
+void driver_send(struct driver *d, const void *message)
 {
+    const char *name = proto_name(message);
     ProtobufCBinaryData b = packer_pack(&d->packer, message);
     int err = lp_send(d->self, &d->master, name, b.data, b.len);
     if (err) logline(LOG_ERROR, "mesos-send", "message=%s bytes=%zu error=\"%s\"", name, b.len, err_str(err));

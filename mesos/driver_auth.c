@@ -13,12 +13,12 @@
 /* A longer challenge ends the attempt. */
 enum { CHALLENGE_BYTES_MAX = 1024 };
 
-static void send_to(struct driver *d, const struct upid *to, const char *name, const void *message)
+static void send_to(struct driver *d, const struct upid *to, const void *message)
 {
     struct buf b = { 0 };
     proto_pack(message, &b);
-    int err = lp_send(d->auth.self, to, name, b.data, b.len);
-    if (err) logline(LOG_ERROR, "mesos-send", "message=%s error=\"%s\"", name, err_str(err));
+    int err = lp_send(d->auth.self, to, proto_name(message), b.data, b.len);
+    if (err) logline(LOG_ERROR, "mesos-send", "message=%s error=\"%s\"", proto_name(message), err_str(err));
     buf_release(&b);
 }
 
@@ -38,7 +38,7 @@ static bool on_mechanisms(struct driver *d, const struct upid *from, const void 
     Mesos__Internal__AuthenticationStartMessage m = MESOS__INTERNAL__AUTHENTICATION_START_MESSAGE__INIT;
     m.mechanism = "CRAM-MD5";
     m.has_data = true; /* empty, as from the C++ driver */
-    send_to(d, from, "mesos.internal.AuthenticationStartMessage", &m);
+    send_to(d, from, &m);
     return true;
 }
 
@@ -52,7 +52,7 @@ static bool on_step(struct driver *d, const struct upid *from, const void *messa
     cram_md5_answer(d->c.principal, d->c.secret, m->data.data, m->data.len, &answer);
     Mesos__Internal__AuthenticationStepMessage reply = MESOS__INTERNAL__AUTHENTICATION_STEP_MESSAGE__INIT;
     reply.data = (ProtobufCBinaryData){ answer.len, answer.data };
-    send_to(d, from, "mesos.internal.AuthenticationStepMessage", &reply);
+    send_to(d, from, &reply);
     buf_release(&answer);
     return true;
 }
@@ -82,20 +82,15 @@ static bool on_error(struct driver *d, const struct upid *from, const void *mess
 }
 
 static const struct {
-    const char *name;
     const ProtobufCMessageDescriptor *d;
     /* Returns false if the message is unexpected, which ends the attempt. */
     bool (*handle)(struct driver *d, const struct upid *from, const void *message);
 } handlers[] = {
-    { "mesos.internal.AuthenticationMechanismsMessage", &mesos__internal__authentication_mechanisms_message__descriptor,
-      on_mechanisms },
-    { "mesos.internal.AuthenticationStepMessage", &mesos__internal__authentication_step_message__descriptor, on_step },
-    { "mesos.internal.AuthenticationCompletedMessage", &mesos__internal__authentication_completed_message__descriptor,
-      on_completed },
-    { "mesos.internal.AuthenticationFailedMessage", &mesos__internal__authentication_failed_message__descriptor,
-      on_failed },
-    { "mesos.internal.AuthenticationErrorMessage", &mesos__internal__authentication_error_message__descriptor,
-      on_error },
+    { &mesos__internal__authentication_mechanisms_message__descriptor, on_mechanisms },
+    { &mesos__internal__authentication_step_message__descriptor, on_step },
+    { &mesos__internal__authentication_completed_message__descriptor, on_completed },
+    { &mesos__internal__authentication_failed_message__descriptor, on_failed },
+    { &mesos__internal__authentication_error_message__descriptor, on_error },
 };
 
 /* A session is another process at the master's address. */
@@ -112,10 +107,10 @@ static void on_message(struct lp_process *p, const struct upid *from, struct str
     assert(d->state == REG_AUTHENTICATING);
     if (!from_master(d, from)) return;
     for (size_t i = 0; i < sizeof(handlers) / sizeof(handlers[0]); i++) {
-        if (!str_eq(name, str_c(handlers[i].name))) continue;
+        if (!str_eq(name, str_c(handlers[i].d->name))) continue;
         struct arena a = { 0 };
         const void *m = proto_unpack(handlers[i].d, body, n, &a);
-        if (!m || !handlers[i].handle(d, from, m)) driver_broken(d, handlers[i].name);
+        if (!m || !handlers[i].handle(d, from, m)) driver_broken(d, handlers[i].d->name);
         arena_release(&a);
         return;
     }
@@ -131,7 +126,7 @@ void auth_start(struct driver *d)
     char pid[UPID_TEXT_MAX];
     Mesos__Internal__AuthenticateMessage m = MESOS__INTERNAL__AUTHENTICATE_MESSAGE__INIT;
     m.pid = (char *)upid_text(lp_self(d->self), pid);
-    send_to(d, &d->master, "mesos.internal.AuthenticateMessage", &m);
+    send_to(d, &d->master, &m);
     driver_set_deadline(d, patience_draw(&d->auth.patience, &d->rng));
 }
 

@@ -280,40 +280,30 @@ static void on_framework_message(struct driver *d, const void *message, struct a
 enum who { FROM_MASTER_CONNECTED, FROM_MASTER, FROM_ANYBODY };
 
 static const struct handler {
-    const char *name;
     const ProtobufCMessageDescriptor *d;
     enum who who; /* others are ignored */
     enum driver_event event;
     void (*handle)(struct driver *d, const void *message, struct arena *a);
 } handlers[] = {
-    { "mesos.internal.StatusUpdateMessage", &mesos__internal__status_update_message__descriptor, FROM_MASTER_CONNECTED,
-      EVENT_UPDATE, on_status },
-    { "mesos.internal.ResourceOffersMessage", &mesos__internal__resource_offers_message__descriptor,
-      FROM_MASTER_CONNECTED, EVENT_OFFERS, on_offers },
-    { "mesos.internal.RescindResourceOfferMessage", &mesos__internal__rescind_resource_offer_message__descriptor,
-      FROM_MASTER_CONNECTED, EVENT_RESCIND, on_rescind },
-    { "mesos.internal.FrameworkRegisteredMessage", &mesos__internal__framework_registered_message__descriptor,
-      FROM_MASTER, EVENT_SUBSCRIBED, on_registered },
-    { "mesos.internal.FrameworkReregisteredMessage", &mesos__internal__framework_reregistered_message__descriptor,
-      FROM_MASTER, EVENT_SUBSCRIBED, on_reregistered },
-    { "mesos.internal.FrameworkErrorMessage", &mesos__internal__framework_error_message__descriptor, FROM_MASTER,
-      EVENT_ERROR, on_framework_error },
-    { "mesos.internal.LostSlaveMessage", &mesos__internal__lost_slave_message__descriptor, FROM_MASTER_CONNECTED,
-      EVENT_FAILURE, on_lost_agent },
-    { "mesos.internal.ExitedExecutorMessage", &mesos__internal__exited_executor_message__descriptor,
-      FROM_MASTER_CONNECTED, EVENT_FAILURE, on_exited_executor },
-    { "mesos.internal.ExecutorToFrameworkMessage", &mesos__internal__executor_to_framework_message__descriptor,
-      FROM_ANYBODY, EVENT_MESSAGE, on_framework_message },
-    { "mesos.internal.InverseOffersMessage", &mesos__internal__inverse_offers_message__descriptor,
-      FROM_MASTER_CONNECTED, EVENT_INVERSE_OFFERS, on_inverse_offers },
-    { "mesos.internal.RescindInverseOfferMessage", &mesos__internal__rescind_inverse_offer_message__descriptor,
-      FROM_MASTER_CONNECTED, EVENT_RESCIND_INVERSE_OFFER, on_rescind_inverse_offer },
+    { &mesos__internal__status_update_message__descriptor, FROM_MASTER_CONNECTED, EVENT_UPDATE, on_status },
+    { &mesos__internal__resource_offers_message__descriptor, FROM_MASTER_CONNECTED, EVENT_OFFERS, on_offers },
+    { &mesos__internal__rescind_resource_offer_message__descriptor, FROM_MASTER_CONNECTED, EVENT_RESCIND, on_rescind },
+    { &mesos__internal__framework_registered_message__descriptor, FROM_MASTER, EVENT_SUBSCRIBED, on_registered },
+    { &mesos__internal__framework_reregistered_message__descriptor, FROM_MASTER, EVENT_SUBSCRIBED, on_reregistered },
+    { &mesos__internal__framework_error_message__descriptor, FROM_MASTER, EVENT_ERROR, on_framework_error },
+    { &mesos__internal__lost_slave_message__descriptor, FROM_MASTER_CONNECTED, EVENT_FAILURE, on_lost_agent },
+    { &mesos__internal__exited_executor_message__descriptor, FROM_MASTER_CONNECTED, EVENT_FAILURE, on_exited_executor },
+    { &mesos__internal__executor_to_framework_message__descriptor, FROM_ANYBODY, EVENT_MESSAGE, on_framework_message },
+    { &mesos__internal__inverse_offers_message__descriptor, FROM_MASTER_CONNECTED, EVENT_INVERSE_OFFERS,
+      on_inverse_offers },
+    { &mesos__internal__rescind_inverse_offer_message__descriptor, FROM_MASTER_CONNECTED, EVENT_RESCIND_INVERSE_OFFER,
+      on_rescind_inverse_offer },
 };
 
 static const struct handler *find_handler(struct str name)
 {
     for (size_t i = 0; i < sizeof(handlers) / sizeof(handlers[0]); i++)
-        if (str_eq(name, str_c(handlers[i].name))) return &handlers[i];
+        if (str_eq(name, str_c(handlers[i].d->name))) return &handlers[i];
     return NULL;
 }
 
@@ -344,7 +334,7 @@ void driver_on_message(struct lp_process *p, const struct upid *from, struct str
     }
     char pid[UPID_TEXT_MAX];
     if (!admitted(d, h, from)) {
-        logline(LOG_INFO, "mesos-message-dropped", "name=%s from=%s state=%s", h->name, upid_text(from, pid),
+        logline(LOG_INFO, "mesos-message-dropped", "name=%s from=%s state=%s", h->d->name, upid_text(from, pid),
                 registration_name(d->state));
         return;
     }
@@ -361,7 +351,7 @@ void driver_on_message(struct lp_process *p, const struct upid *from, struct str
         stat_add(d->stats.events[h->event], 1);
         h->handle(d, m, &a);
     } else {
-        logline(LOG_WARN, "mesos-malformed-message", "name=%s from=%s bytes=%zu", h->name, upid_text(from, pid), n);
+        logline(LOG_WARN, "mesos-malformed-message", "name=%s from=%s bytes=%zu", h->d->name, upid_text(from, pid), n);
     }
     arena_release(&a);
 }

@@ -108,7 +108,7 @@ struct driver {
 /* True if a message comes from the detected master. */
 bool driver_is_master(const struct driver *d, const struct upid *from);
 /* Sends a message to the master, from the driver's own pid. */
-void driver_send(struct driver *d, const char *name, const void *message);
+void driver_send(struct driver *d, const void *message);
 void driver_emit(struct driver *d, struct sched_event *ev);
 void driver_registered(struct driver *d, struct str framework_id, bool first);
 /* The connection or the registration is lost. A new attempt follows: at once if the driver was connected, otherwise

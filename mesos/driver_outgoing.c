@@ -21,7 +21,7 @@ void driver_send_call(struct driver *d, Mesos__Scheduler__Call *call)
     id.value = (char *)d->framework_id.p;
     if (d->framework_id.p) call->framework_id = &id;
     call->has_type = true;
-    driver_send(d, "mesos.scheduler.Call", call);
+    driver_send(d, call);
     call->framework_id = NULL;
 }
 

@@ -43,6 +43,6 @@ void master_probe_send(struct master_probe *p, const char *master, uint64_t now_
 
     struct buf body = { 0 };
     proto_pack(&m, &body);
-    (void)lp_send(p->process, &p->master, "mesos.internal.ReregisterFrameworkMessage", body.data, body.len);
+    (void)lp_send(p->process, &p->master, proto_name(&m), body.data, body.len);
     buf_release(&body);
 }

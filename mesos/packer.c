@@ -1,6 +1,6 @@
 #include "mesos/packer.h"
 
-#include "core/base/buf.h"
+#include "mesos/proto.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -100,28 +100,6 @@ static void put_field(struct packer *p, const ProtobufCFieldDescriptor *f, const
     put_varint(p, (uint64_t)f->id << 3 | wire_type);
 }
 
-static bool is_pointer(ProtobufCType type)
-{
-    return type == PROTOBUF_C_TYPE_STRING || type == PROTOBUF_C_TYPE_MESSAGE;
-}
-
-static size_t element_size(ProtobufCType type)
-{
-    if (is_pointer(type)) return sizeof(void *);
-    if (type == PROTOBUF_C_TYPE_BYTES) return sizeof(ProtobufCBinaryData);
-    if (type == PROTOBUF_C_TYPE_DOUBLE || type == PROTOBUF_C_TYPE_INT64 || type == PROTOBUF_C_TYPE_UINT64)
-        return sizeof(uint64_t);
-    return sizeof(uint32_t);
-}
-
-static bool is_set(const ProtobufCFieldDescriptor *f, const void *member, const void *quantifier)
-{
-    if (f->label == PROTOBUF_C_LABEL_REQUIRED) return true;
-    if (!is_pointer(f->type)) return *(const protobuf_c_boolean *)quantifier;
-    const void *pointer = *(const void *const *)member;
-    return pointer && pointer != f->default_value;
-}
-
 static void put_message(struct packer *p, const ProtobufCMessage *m)
 {
     /* The data of an unknown field includes its length. */
@@ -138,8 +116,8 @@ static void put_message(struct packer *p, const ProtobufCMessage *m)
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {
             const char *elements = *(const char *const *)member;
             for (size_t k = *(const size_t *)quantifier; k > 0; k--)
-                put_field(p, f, elements + (k - 1) * element_size(f->type));
-        } else if (is_set(f, member, quantifier)) {
+                put_field(p, f, elements + (k - 1) * proto_element_size(f->type));
+        } else if (proto_is_set(f, m)) {
             put_field(p, f, member);
         }
     }

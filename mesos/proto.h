@@ -18,11 +18,44 @@ void *proto_copy(const void *message);
 /* Allocates and initialises an empty message. */
 void *proto_new(const ProtobufCMessageDescriptor *d, struct arena *a);
 
+/* Its name on the wire, like "mesos.scheduler.Call". */
+static inline const char *proto_name(const void *message)
+{
+    return ((const ProtobufCMessage *)message)->descriptor->name;
+}
+
 /* A copy as a C string. NULL for an unset str. */
 char *proto_str(struct str s, struct arena *a);
 /* The bytes of s, not copied. */
 ProtobufCBinaryData proto_bytes(struct str s);
 /* The name of a value, like "TASK_LOST". Unset for an unknown value. */
 struct str proto_enum_name(const ProtobufCEnumDescriptor *d, int value);
+
+/* For code that walks descriptors. The .proto files of mesos/ have no float, and no signed or fixed integer types. */
+static inline bool proto_is_pointer(ProtobufCType type)
+{
+    return type == PROTOBUF_C_TYPE_STRING || type == PROTOBUF_C_TYPE_MESSAGE;
+}
+
+static inline size_t proto_element_size(ProtobufCType type)
+{
+    if (proto_is_pointer(type)) return sizeof(void *);
+    if (type == PROTOBUF_C_TYPE_BYTES) return sizeof(ProtobufCBinaryData);
+    if (type == PROTOBUF_C_TYPE_DOUBLE || type == PROTOBUF_C_TYPE_INT64 || type == PROTOBUF_C_TYPE_UINT64)
+        return sizeof(uint64_t);
+    return sizeof(uint32_t);
+}
+
+/* False only for an optional field that is absent. */
+static inline bool proto_is_set(const ProtobufCFieldDescriptor *f, const void *message)
+{
+    const char *m = message;
+    if (f->label != PROTOBUF_C_LABEL_OPTIONAL) return true;
+    if (!proto_is_pointer(f->type)) return *(const protobuf_c_boolean *)(m + f->quantifier_offset);
+
+    /* protobuf-c lets an absent string with a default point to that default. */
+    const void *pointer = *(const void *const *)(m + f->offset);
+    return pointer && pointer != f->default_value;
+}
 
 #endif

@@ -10,28 +10,6 @@
 #include <inttypes.h>
 #include <math.h>
 
-static size_t element_size(ProtobufCType t)
-{
-    switch (t) {
-    case PROTOBUF_C_TYPE_INT64:
-    case PROTOBUF_C_TYPE_SINT64:
-    case PROTOBUF_C_TYPE_SFIXED64:
-    case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_FIXED64:
-    case PROTOBUF_C_TYPE_DOUBLE:
-        return 8;
-    case PROTOBUF_C_TYPE_BOOL:
-        return sizeof(protobuf_c_boolean);
-    case PROTOBUF_C_TYPE_STRING:
-    case PROTOBUF_C_TYPE_MESSAGE:
-        return sizeof(void *);
-    case PROTOBUF_C_TYPE_BYTES:
-        return sizeof(ProtobufCBinaryData);
-    default:
-        return 4;
-    }
-}
-
 /* JSON has neither infinity nor NaN. */
 static void write_double(struct buf *out, double v)
 {
@@ -60,23 +38,16 @@ static void write_value(const ProtobufCFieldDescriptor *f, const void *p, struct
 {
     switch (f->type) {
     case PROTOBUF_C_TYPE_INT64:
-    case PROTOBUF_C_TYPE_SINT64:
-    case PROTOBUF_C_TYPE_SFIXED64:
         buf_addf(out, "%" PRId64, *(const int64_t *)p);
         break;
     case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_FIXED64:
         buf_addf(out, "%" PRIu64, *(const uint64_t *)p);
         break;
     case PROTOBUF_C_TYPE_UINT32:
-    case PROTOBUF_C_TYPE_FIXED32:
         buf_addf(out, "%" PRIu32, *(const uint32_t *)p);
         break;
     case PROTOBUF_C_TYPE_DOUBLE:
         write_double(out, *(const double *)p);
-        break;
-    case PROTOBUF_C_TYPE_FLOAT:
-        write_double(out, *(const float *)p);
         break;
     case PROTOBUF_C_TYPE_BOOL:
         buf_adds(out, *(const protobuf_c_boolean *)p ? "true" : "false");
@@ -106,20 +77,9 @@ static void write_list(const ProtobufCFieldDescriptor *f, const uint8_t *m, stru
     buf_addc(out, '[');
     for (size_t i = 0; i < n; i++) {
         if (i > 0) buf_addc(out, ',');
-        write_value(f, v + i * element_size(f->type), out);
+        write_value(f, v + i * proto_element_size(f->type), out);
     }
     buf_addc(out, ']');
-}
-
-static bool is_set(const ProtobufCFieldDescriptor *f, const uint8_t *m)
-{
-    if (f->label != PROTOBUF_C_LABEL_OPTIONAL) return true;
-    if (f->type == PROTOBUF_C_TYPE_STRING || f->type == PROTOBUF_C_TYPE_MESSAGE) {
-        /* protobuf-c lets an absent string with a default point to that default. */
-        const void *p = *(void *const *)(m + f->offset);
-        return p != NULL && p != f->default_value;
-    }
-    return *(const protobuf_c_boolean *)(m + f->quantifier_offset);
 }
 
 static const char *v1_name(const ProtobufCFieldDescriptor *f)
@@ -135,7 +95,7 @@ void proto_write_json(const void *message, struct buf *out)
     buf_addc(out, '{');
     for (unsigned i = 0; i < d->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &d->fields[i];
-        if (!is_set(f, m)) continue;
+        if (!proto_is_set(f, m)) continue;
         buf_addf(out, "%s\"%s\":", sep, v1_name(f));
         sep = ",";
         if (f->label == PROTOBUF_C_LABEL_REPEATED)
@@ -257,10 +217,10 @@ static int read_list(struct reader *r, const cJSON *j, const ProtobufCFieldDescr
 {
     if (!cJSON_IsArray(j)) return fail(r, "not a list");
     size_t n = (size_t)cJSON_GetArraySize(j);
-    uint8_t *v = arena_alloc(r->a, n * element_size(f->type));
+    uint8_t *v = arena_alloc(r->a, n * proto_element_size(f->type));
     size_t i = 0;
     for (const cJSON *e = j->child; e; e = e->next) {
-        int err = read_value(r, e, f, v + i++ * element_size(f->type));
+        int err = read_value(r, e, f, v + i++ * proto_element_size(f->type));
         if (err) return err;
     }
     *(size_t *)(m + f->quantifier_offset) = n;
@@ -273,8 +233,8 @@ static int read_field(struct reader *r, const cJSON *j, const ProtobufCFieldDesc
     if (f->label == PROTOBUF_C_LABEL_REPEATED) return read_list(r, j, f, m);
     int err = read_value(r, j, f, m + f->offset);
     if (err) return err;
-    bool by_pointer = f->type == PROTOBUF_C_TYPE_STRING || f->type == PROTOBUF_C_TYPE_MESSAGE;
-    if (f->label == PROTOBUF_C_LABEL_OPTIONAL && !by_pointer) *(protobuf_c_boolean *)(m + f->quantifier_offset) = true;
+    if (f->label == PROTOBUF_C_LABEL_OPTIONAL && !proto_is_pointer(f->type))
+        *(protobuf_c_boolean *)(m + f->quantifier_offset) = true;
     return 0;
 }
 

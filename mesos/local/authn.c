@@ -160,11 +160,11 @@ const char *authn_check(const struct authn *a, struct str answer, struct str cha
 
 /* ---------------- sessions ---------------- */
 
-static void say(struct lp_process *p, const struct upid *to, const char *name, const ProtobufCMessage *msg)
+static void say(struct lp_process *p, const struct upid *to, const ProtobufCMessage *msg)
 {
     struct buf b = { 0 };
     proto_pack(msg, &b);
-    lp_send(p, to, name, b.data, b.len);
+    lp_send(p, to, proto_name(msg), b.data, b.len);
     buf_release(&b);
 }
 
@@ -172,7 +172,7 @@ static void say_error(struct lp_process *p, const struct upid *to, const char *t
 {
     Mesos__Internal__AuthenticationErrorMessage msg = MESOS__INTERNAL__AUTHENTICATION_ERROR_MESSAGE__INIT;
     msg.error = (char *)text;
-    say(p, to, "mesos.internal.AuthenticationErrorMessage", &msg.base);
+    say(p, to, &msg.base);
 }
 
 /* Ends the attempt. A NULL principal means that it has failed. */
@@ -210,7 +210,7 @@ static void on_start_message(struct session *s, const void *body, size_t n)
         snprintf(s->challenge, sizeof(s->challenge), "<%llu.%lld@%.64s>", (unsigned long long)rng_next(&s->a->rng),
                  (long long)(s->a->config.now_ms(s->a->config.arg) / 1000), s->a->config.hostname);
         step.data = (ProtobufCBinaryData){ strlen(s->challenge), (uint8_t *)s->challenge };
-        say(s->p, &s->peer, "mesos.internal.AuthenticationStepMessage", &step.base);
+        say(s->p, &s->peer, &step.base);
     }
     mesos__internal__authentication_start_message__free_unpacked(msg, NULL);
 }
@@ -227,8 +227,7 @@ static void on_step_message(struct session *s, const void *body, size_t n)
     } else {
         struct str answer = { (const char *)msg->data.data, (uint32_t)msg->data.len };
         const char *principal = authn_check(s->a, answer, str_c(s->challenge));
-        if (principal) say(s->p, &s->peer, "mesos.internal.AuthenticationCompletedMessage", &yes.base);
-        if (!principal) say(s->p, &s->peer, "mesos.internal.AuthenticationFailedMessage", &no.base);
+        say(s->p, &s->peer, principal ? &yes.base : &no.base);
         session_end(s, principal);
     }
     mesos__internal__authentication_step_message__free_unpacked(msg, NULL);
@@ -298,5 +297,5 @@ void authn_start(struct authn *a, struct libprocess *lp, struct lp_process *mast
     lp_link(s->p, from);
     mechs.n_mechanisms = 1;
     mechs.mechanisms = list;
-    say(s->p, from, "mesos.internal.AuthenticationMechanismsMessage", &mechs.base);
+    say(s->p, from, &mechs.base);
 }

@@ -41,13 +41,14 @@ static int64_t now_of(void *arg)
 
 /* ---------------- messages out ---------------- */
 
-static void send_message(const struct upid *to, const char *name, const ProtobufCMessage *msg, void *arg)
+static void send_message(const struct upid *to, const ProtobufCMessage *msg, void *arg)
 {
     struct wire *w = arg;
     if (!w->process) return;
     buf_reset(&w->scratch);
     proto_pack(msg, &w->scratch);
-    faults_pass(w->faults, false, to, str_c(name), (struct str){ 0 }, w->scratch.data, w->scratch.len, wire_now(w));
+    faults_pass(w->faults, false, to, str_c(proto_name(msg)), (struct str){ 0 }, w->scratch.data, w->scratch.len,
+                wire_now(w));
 }
 
 static void link_peer(const struct upid *peer, void *arg)

@@ -277,7 +277,7 @@ static void tell_lost(struct master *m, const struct agent *a)
     msg.slave_id = &id;
     DL_FOREACH(m->frameworks, f)
     {
-        if (framework_connected(f)) framework_send(m, f, "mesos.internal.LostSlaveMessage", &msg.base);
+        if (framework_connected(f)) framework_send(m, f, &msg.base);
     }
     logline(LOG_INFO, "agent-lost", "id=%s", a->id);
 }

@@ -40,9 +40,9 @@ static struct framework *framework_by_pid(struct master *m, const struct upid *p
     return NULL;
 }
 
-void framework_send(struct master *m, struct framework *f, const char *name, const ProtobufCMessage *msg)
+void framework_send(struct master *m, struct framework *f, const ProtobufCMessage *msg)
 {
-    m->config.io.send(&f->pid, name, msg, m->config.io.arg);
+    m->config.io.send(&f->pid, msg, m->config.io.arg);
 }
 
 void framework_error(struct master *m, const struct upid *to, const char *text)
@@ -50,7 +50,7 @@ void framework_error(struct master *m, const struct upid *to, const char *text)
     Mesos__Internal__FrameworkErrorMessage msg = MESOS__INTERNAL__FRAMEWORK_ERROR_MESSAGE__INIT;
     msg.message = (char *)text;
     logline(LOG_INFO, "framework-error", "to=%s text=%s", log_value(str_c(to->id)).text, log_value(str_c(text)).text);
-    m->config.io.send(to, "mesos.internal.FrameworkErrorMessage", &msg.base, m->config.io.arg);
+    m->config.io.send(to, &msg.base, m->config.io.arg);
 }
 
 /* ---------------- what a framework is ---------------- */
@@ -219,9 +219,9 @@ static void send_registered(struct master *m, struct framework *f, bool again)
     first.framework_id = next.framework_id = &id;
     first.master_info = next.master_info = &info;
     if (again) {
-        framework_send(m, f, "mesos.internal.FrameworkReregisteredMessage", &next.base);
+        framework_send(m, f, &next.base);
     } else {
-        framework_send(m, f, "mesos.internal.FrameworkRegisteredMessage", &first.base);
+        framework_send(m, f, &first.base);
     }
     logline(LOG_INFO, "framework-registered", "id=%s pid=%s again=%d", f->id, f->pid.id, again);
 }

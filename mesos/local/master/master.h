@@ -25,7 +25,7 @@ struct task;
  * master. */
 struct master_io {
     /* Sends a message from the process `master` to a scheduler. */
-    void (*send)(const struct upid *to, const char *name, const ProtobufCMessage *message, void *arg);
+    void (*send)(const struct upid *to, const ProtobufCMessage *message, void *arg);
     /* Watches the connection to a process. When it breaks, the caller calls master_exited(). */
     void (*link)(const struct upid *peer, void *arg);
     /* Runs the command of a task. The caller reports each change of its state with master_task_event(). Returns a

@@ -48,7 +48,7 @@ void offer_rescind(struct master *m, struct offered *o)
     Mesos__OfferID id = MESOS__OFFER_ID__INIT;
     id.value = o->id;
     msg.offer_id = &id;
-    framework_send(m, o->fw, "mesos.internal.RescindResourceOfferMessage", &msg.base);
+    framework_send(m, o->fw, &msg.base);
     offer_discard(m, o, NULL);
 }
 
@@ -263,7 +263,7 @@ static void send_offers(struct master *m, struct framework *f, struct offered *f
             alarm_start(&m->timers, &o->timeout, m->now_ms + m->config.offer_timeout_ms, timed_out, o);
     }
     assert(msg.n_offers == n);
-    framework_send(m, f, "mesos.internal.ResourceOffersMessage", &msg.base);
+    framework_send(m, f, &msg.base);
     logline(LOG_DEBUG, "offers", "framework=%s n=%zu", f->id, n);
     arena_release(&mem);
 }

@@ -226,7 +226,7 @@ struct framework *framework_find(struct master *m, const char *id);
 struct framework *framework_recover(struct master *m, const Mesos__Stored__Identity *id);
 bool framework_connected(const struct framework *f);
 /* Sends a message to the framework's scheduler. */
-void framework_send(struct master *m, struct framework *f, const char *name, const ProtobufCMessage *msg);
+void framework_send(struct master *m, struct framework *f, const ProtobufCMessage *msg);
 void framework_error(struct master *m, const struct upid *to, const char *text);
 void framework_subscribe(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info, bool force);
 void framework_deactivate(struct master *m, struct framework *f, bool rescind);

@@ -375,7 +375,7 @@ void master_update(struct master *m, struct framework *f, const struct master_up
     if (u->unreachable_ms) p.status.unreachable_time = &p.unreachable;
     if (u->with_pid) p.message.pid = (char *)"@0.0.0.0:0";
     m->totals.updates_sent++;
-    framework_send(m, f, "mesos.internal.StatusUpdateMessage", &p.message.base);
+    framework_send(m, f, &p.message.base);
 }
 
 /* ---------------- updates by agents ---------------- */
@@ -405,7 +405,7 @@ static void forward(struct master *m, struct task *t, const struct update *u)
         t->health = u->health;
         memcpy(t->status_uuid, u->uuid, sizeof(t->status_uuid));
         m->totals.updates_sent++;
-        framework_send(m, f, "mesos.internal.StatusUpdateMessage", &p.message.base);
+        framework_send(m, f, &p.message.base);
     }
     if (t->at_master) task_set_state(m, t, t->run_state);
 }
@@ -458,8 +458,7 @@ static void executor_exited(void *arg)
     msg.slave_id = &agent;
     msg.framework_id = &fw;
     msg.executor_id = &id;
-    if (e->agent->state == AGENT_REGISTERED && framework_connected(e->fw))
-        framework_send(m, e->fw, "mesos.internal.ExitedExecutorMessage", &msg.base);
+    if (e->agent->state == AGENT_REGISTERED && framework_connected(e->fw)) framework_send(m, e->fw, &msg.base);
     struct agent *a = e->agent;
     executor_remove(a, e);
     offers_candidate(m, a, false);

@@ -78,7 +78,7 @@ static inline void rig_log_update(struct rig *r, const Mesos__Internal__StatusUp
     snprintf(r->uuid_agent, sizeof(r->uuid_agent), "%s", s->slave_id->value);
 }
 
-static inline void rig_send(const struct upid *to, const char *name, const ProtobufCMessage *msg, void *arg)
+static inline void rig_send(const struct upid *to, const ProtobufCMessage *msg, void *arg)
 {
     struct rig *r = arg;
     int n = 0;
@@ -89,7 +89,7 @@ static inline void rig_send(const struct upid *to, const char *name, const Proto
     uint8_t *bytes = malloc(protobuf_c_message_get_packed_size(msg) + 1);
     protobuf_c_message_pack(msg, bytes);
     free(bytes);
-    const char *kind = strrchr(name, '.') + 1;
+    const char *kind = strrchr(msg->descriptor->name, '.') + 1;
     if (strcmp(kind, "FrameworkRegisteredMessage") == 0 || strcmp(kind, "FrameworkReregisteredMessage") == 0) {
         const Mesos__Internal__FrameworkRegisteredMessage *m = (const void *)msg;
         buf_addf(&r->log, "%.*s %s", (int)(strlen(kind) - strlen("FrameworkMessage")), kind + strlen("Framework"),
@@ -112,7 +112,7 @@ static inline void rig_send(const struct upid *to, const char *name, const Proto
         const Mesos__Internal__ExitedExecutorMessage *m = (const void *)msg;
         buf_addf(&r->log, "Exited %s %d", m->executor_id->value, m->status);
     } else {
-        fail_msg("unexpected message %s", name);
+        fail_msg("unexpected message %s", kind);
     }
     buf_addc(&r->log, '\n');
 }

@@ -207,7 +207,7 @@ static void test_table_keeps_and_removes(void **state)
     assert_int_equal(n, 3);
     assert_true(offer_table_remove(&t, STR("O1")));
     assert_false(offer_table_remove(&t, STR("O1")));
-    assert_null(t.offers);
+    assert_null(t.offers.first);
     offer_table_release(&t);
 }
 
@@ -220,7 +220,7 @@ static void test_a_rescind_may_come_first(void **state)
     assert_int_equal(offer_table_add(&t, STR("O1"), "", 0), ERR_REFUSED);
     assert_int_equal(offer_table_add(&t, STR("O1"), "", 0), 0); /* the refusal was forgotten */
     offer_table_rescind(&t, STR("O1"));
-    assert_null(t.offers);
+    assert_null(t.offers.first);
     assert_int_equal(offer_table_add(&t, STR("O1"), "", 0), 0); /* known when rescinded */
     offer_table_release(&t);
 }
