@@ -58,15 +58,13 @@ static void set_headers(struct post *p, struct str host, struct str login)
 {
     const struct http_post *w = &p->wanted;
     struct http_header *h = ARENA_ARRAY(&p->arena, struct http_header, w->n_headers + 4);
-    bool typed = false;
     uint32_t n = 0;
     h[n++] = (struct http_header){ STR("Host"), host };
-    for (uint32_t i = 0; i < w->n_headers; i++) {
+    for (uint32_t i = 0; i < w->n_headers; i++)
         h[n++] =
             (struct http_header){ arena_str(&p->arena, w->headers[i].name), arena_str(&p->arena, w->headers[i].value) };
-        typed = typed || strcasecmp(h[n - 1].name.p, "Content-Type") == 0;
-    }
-    if (!typed && !w->is_get) h[n++] = (struct http_header){ STR("Content-Type"), STR("application/json") };
+    if (!w->is_get && !http_header_find(h, n, "Content-Type").p)
+        h[n++] = (struct http_header){ STR("Content-Type"), STR("application/json") };
     if (!http_header_find(h, n, "User-Agent").p) /* web firewalls reject a request without one */
         h[n++] = (struct http_header){ STR("User-Agent"), STR("aurora-scheduler") };
     if (login.p && !http_header_find(h, n, "Authorization").p)

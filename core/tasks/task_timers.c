@@ -13,6 +13,8 @@
 #include "core/tasks/unreachable.h"
 #include "core/thrift/task_data.h"
 
+#include <utlist.h>
+
 /* States in which something happens by the passing of time alone. */
 #define TASKS_TIMED (TASKS_TRANSIENT | ST(PARTITIONED) | ST(THROTTLED))
 
@@ -44,9 +46,7 @@ static struct task_timer *timer_start(struct sched *s, const struct task *t, enu
     tt->id = (struct str){ tt->bytes, t->id.n };
     tt->status = t->status;
     tt->event_ms = task_last_event_ms(t);
-    tt->next = s->task_timers;
-    if (tt->next) tt->next->prev = tt;
-    s->task_timers = tt;
+    DL_PREPEND(s->task_timers, tt);
     sched_timer_set(s, &tt->timer, needs, delay_ms, fire);
     return tt;
 }
@@ -54,11 +54,7 @@ static struct task_timer *timer_start(struct sched *s, const struct task *t, enu
 static void timer_free(struct sched *s, struct task_timer *tt)
 {
     sched_timer_cancel(s, &tt->timer);
-    if (tt->prev)
-        tt->prev->next = tt->next;
-    else
-        s->task_timers = tt->next;
-    if (tt->next) tt->next->prev = tt->prev;
+    DL_DELETE(s->task_timers, tt);
     free(tt);
 }
 
