@@ -204,7 +204,11 @@ static void on_watch(zhandle_t *zh, int type, int state, const char *path, void 
 
 void zk_free_watches(struct zk_session *z)
 {
-    while (z->requests.watches) watch_free(z, z->requests.watches);
+    for (struct zk_watch *w = z->requests.watches, *next; w; w = next) {
+        next = w->next;
+        free(w);
+    }
+    z->requests.watches = NULL;
 }
 
 void zk_abandon_requests(struct zk_session *z)

@@ -214,7 +214,10 @@ void gate_abandon(struct sched *s, struct replacement *r)
 
 static void withdraw_each(struct sched *s, const struct map *wishes)
 {
-    while (wishes->first) gate_withdraw(s, (struct replacement *)wishes->first);
+    for (struct map_link *l = wishes->first, *next; l; l = next) {
+        next = l->next;
+        gate_withdraw(s, (struct replacement *)l);
+    }
 }
 
 void gate_withdraw_all(struct sched *s, struct str job, enum gate_party party)

@@ -249,6 +249,9 @@ void locks_release(struct sched *s)
 {
     struct locks *locks = &s->operations->locks;
     for (struct map *all = locks->job_claims; all < locks->job_claims + JOB_CLAIM_USES; all++)
-        while (all->first) free_claim(s, (struct owned_claim *)all->first);
+        for (struct map_link *link = all->first, *next; link; link = next) {
+            next = link->next;
+            free_claim(s, (struct owned_claim *)link);
+        }
     assert(!locks->environments.first);
 }

@@ -112,7 +112,10 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     struct time_limits *all = s->time_limits;
-    while (all->tasks.first) forget_task(s, (struct limited_task *)all->tasks.first);
+    for (struct map_link *l = all->tasks.first, *next; l; l = next) {
+        next = l->next;
+        forget_task(s, (struct limited_task *)l);
+    }
     store_walk_end(s->store, &all->walk);
     sched_timer_cancel(s, &all->walk_timer);
     free(all);
