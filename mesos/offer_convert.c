@@ -106,7 +106,7 @@ static struct str scalar_text(double v, struct arena *a)
 {
     struct buf b = { 0 };
     java_double(&b, v);
-    return arena_take_buf(a, &b);
+    return buf_take(&b, a);
 }
 
 static void convert_attributes(const Mesos__Offer *m, struct offer *o, struct arena *a)

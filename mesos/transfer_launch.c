@@ -35,7 +35,7 @@ static struct str roots_of_disks(const Mesos__Offer *offer, struct arena *a)
         if (disk && disk->source && disk->source->path && disk->source->path->root)
             buf_addf(&roots, "%s:", disk->source->path->root);
     }
-    return arena_take_buf(a, &roots);
+    return buf_take(&roots, a);
 }
 
 /* A dump enters the process of another task, which a locked agent would hide. */

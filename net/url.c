@@ -67,7 +67,7 @@ struct str basic_authorization(struct str user, struct str password, struct aren
     struct buf value = { 0 };
     buf_adds(&value, "Basic ");
     text_base64(&value, arena_strf(a, "%.*s:%.*s", STR_ARG(user), STR_ARG(password)), true);
-    return arena_take_buf(a, &value);
+    return buf_take(&value, a);
 }
 
 /* The port behind the host. Leaves the default if there is none. */

@@ -156,13 +156,6 @@ struct str arena_str(struct arena *a, struct str s)
     return (struct str){ memcpy(p, s.p, s.n), s.n };
 }
 
-struct str arena_take_buf(struct arena *a, struct buf *b)
-{
-    struct str copy = arena_str(a, (struct str){ buf_cstr(b), (uint32_t)b->len });
-    buf_release(b);
-    return copy;
-}
-
 struct str arena_strf(struct arena *a, const char *fmt, ...)
 {
     struct buf text = { 0 };
@@ -170,7 +163,7 @@ struct str arena_strf(struct arena *a, const char *fmt, ...)
     va_start(ap, fmt);
     buf_vaddf(&text, fmt, ap);
     va_end(ap);
-    return arena_take_buf(a, &text);
+    return buf_take(&text, a);
 }
 
 void arena_join(struct arena *a, struct arena *from)

@@ -6,7 +6,6 @@
 #include "core/base/str.h"
 
 struct arena_chunk;
-struct buf;
 
 struct arena {
     struct arena_chunk *chunks;
@@ -25,8 +24,6 @@ void *decode_alloc(struct arena *a, uint64_t n, size_t size);
 void arena_reserve(struct arena *a, size_t n);
 /* A copy that ends with a NUL. An unset str stays unset. */
 struct str arena_str(struct arena *a, struct str s);
-/* The same for the content of a buffer, which is released. The result is never unset. */
-struct str arena_take_buf(struct arena *a, struct buf *b);
 struct str arena_strf(struct arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* `from` becomes empty; what was allocated from it lives as long as `a`. Costs a constant time for each 256 KiB. */
 void arena_join(struct arena *a, struct arena *from);

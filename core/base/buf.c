@@ -1,10 +1,10 @@
 #include "core/base/buf.h"
 
+#include "core/base/arena.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include "core/base/arena.h"
 
 enum { LONG_BYTES = 1 << 20 };
 

@@ -32,7 +32,7 @@ struct str coordinator_url(struct str url, struct str task_key, struct arena *a)
         else
             buf_addf(&b, "%%%02X", c);
     }
-    return arena_take_buf(a, &b);
+    return buf_take(&b, a);
 }
 
 struct str coordinator_request(const struct task *t, struct str task_key, int64_t countdown_ms, struct arena *a)
@@ -49,7 +49,7 @@ struct str coordinator_request(const struct task *t, struct str task_key, int64_
     json_write_string(&b, task_key, JSON_SIMPLE);
     if (countdown_ms >= 0) json_add_raw_field(&b, "forceMaintenanceCountdownMs", "\"%lld\"", (long long)countdown_ms);
     json_end_object(&b);
-    return arena_take_buf(a, &b);
+    return buf_take(&b, a);
 }
 
 /* Reads the value of a member: true, or "true" as Aurora allows. */

@@ -80,7 +80,7 @@ static struct str replace_all(struct bindings *b, struct str text, bool in_json)
         text = skip(text, replace_one(b, &out, text, in_json));
     }
     buf_add_str(&out, text);
-    return arena_take_buf(b->arena, &out);
+    return buf_take(&out, b->arena);
 }
 
 struct str bindings_apply_yaml(struct str key_or_value, void *bindings)
@@ -122,5 +122,5 @@ struct str bindings_escape(struct str text, struct arena *a)
     }
     buf_add(&out, rest, (size_t)(end - rest));
 
-    return arena_take_buf(a, &out);
+    return buf_take(&out, a);
 }

@@ -19,7 +19,7 @@ static const char *describe_stored_values(const struct field *f, struct arena *a
         buf_adds(&text, text.len ? ", " : "one of ");
         buf_add_str(&text, stored.n ? stored : name);
     }
-    return move_to_arena(&text, a).p;
+    return buf_take(&text, a).p;
 }
 
 /* The metadata is sorted, so entries with the same key are adjacent. */

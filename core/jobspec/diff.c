@@ -30,7 +30,7 @@ static void add_value(struct differ *d, struct str path, const struct node *n)
         buf_add_str(&text, n->string);
     else
         json_layout(&text, n->source, LAYOUT_PYTHON, 0);
-    *(d->is_after ? &row->shown.after : &row->shown.before) = move_to_arena(&text, d->result);
+    *(d->is_after ? &row->shown.after : &row->shown.before) = buf_take(&text, d->result);
 }
 
 /* Objects and lists of objects are split into their fields. Resources are a set, so their positions mean nothing. */

@@ -183,12 +183,6 @@ static inline bool strip_prefix(struct str *text, const char *prefix)
     *text = (struct str){ text->p + n, text->n - n };
     return true;
 }
-/* Moves the content of the buffer into the arena, and releases the buffer. */
-static inline struct str move_to_arena(struct buf *b, struct arena *a)
-{
-    return arena_take_buf(a, b);
-}
-
 /* scalars.c: a string, or a number or boolean as it was written. Anything else is an error, and yields "". */
 struct str read_word(struct draft *d, const struct field *f, const struct node *n);
 /* type_instances.c: whether the job has one instance per agent, whether `instances` exports this entry, and whether the

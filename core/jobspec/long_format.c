@@ -8,7 +8,7 @@ struct str executor_data_from_json(struct str executor, struct str json, struct 
     struct buf data = { 0 };
     bool is_command = str_eq(executor_configured_name(executor), COMMAND_EXECUTOR);
     json_layout(&data, json, is_command ? LAYOUT_COMPACT : LAYOUT_PYTHON, 0);
-    return move_to_arena(&data, a);
+    return buf_take(&data, a);
 }
 
 const struct node *executor_data_tree(struct str data, struct arena *a)
@@ -31,7 +31,7 @@ static struct str replace_part(struct str text, struct str part, struct str repl
     buf_add(&out, text.p, before);
     buf_add_str(&out, replacement);
     buf_add(&out, part.p + part.n, text.n - before - part.n);
-    return move_to_arena(&out, a);
+    return buf_take(&out, a);
 }
 
 /* ---- reading ---- */
@@ -47,7 +47,7 @@ static bool decode_struct(struct draft *d, const struct node *n, struct str json
 {
     struct buf why = { 0 };
     int err = json_read(json.p, json.n, desc, ret, d->arena, JSON_STRICT | JSON_QUOTED, &why);
-    struct str message = move_to_arena(&why, d->arena), rest = message;
+    struct str message = buf_take(&why, d->arena), rest = message;
     return !err || report_error(d->report, node_at(n, str_cut(&rest, ':')), "%s", message.p);
 }
 
@@ -104,7 +104,7 @@ void long_format_write(struct buf *out, const struct api_job_configuration *job,
     }
     struct buf json = { 0 };
     json_write(&json, &api_job_configuration_desc, &shown, JSON_PLAIN);
-    struct str text = move_to_arena(&json, a);
+    struct str text = buf_take(&json, a);
 
     /* JSON data is easier to edit as an object, provided that reading it gives the same bytes. */
     const struct api_executor_config *e = task.executor_config;

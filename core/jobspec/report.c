@@ -10,7 +10,7 @@ format_message(struct jobspec_report *r, const struct node *at, const char *fmt,
 {
     struct buf text = { 0 };
     buf_vaddf(&text, fmt, args);
-    return (struct jobspec_message){ at ? at->source.p : NULL, move_to_arena(&text, r->arena) };
+    return (struct jobspec_message){ at ? at->source.p : NULL, buf_take(&text, r->arena) };
 }
 
 bool report_error(struct jobspec_report *r, const struct node *at, const char *fmt, ...)
@@ -35,7 +35,7 @@ const char *report_quote(struct jobspec_report *r, struct str text)
     struct buf out = { 0 };
     text_json_string(&out, text.p ? utf8_cut(text, QUOTED_BYTES) : STR(""), false);
     if (text.n > QUOTED_BYTES) buf_adds(&out, "...");
-    return move_to_arena(&out, r->arena).p;
+    return buf_take(&out, r->arena).p;
 }
 
 bool report_mismatch(struct draft *d, const struct field *f, const struct node *n, const char *expected)

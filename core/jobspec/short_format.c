@@ -109,7 +109,7 @@ static struct str encode_newer_fields(const struct api_command_task *c, struct a
 
     struct buf out = { 0 };
     json_write(&out, &api_command_task_desc, &newer, JSON_PLAIN);
-    struct str object = move_to_arena(&out, a);
+    struct str object = buf_take(&out, a);
     return (struct str){ object.p + 1, object.n - 2 };
 }
 
@@ -134,7 +134,7 @@ static struct str encode_command(const struct draft *d)
     if (newer.n) json_add_separator(&out);
     buf_add_str(&out, newer);
     buf_addc(&out, '}');
-    return move_to_arena(&out, d->arena);
+    return buf_take(&out, d->arena);
 }
 
 /* ---- the job ---- */

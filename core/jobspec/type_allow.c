@@ -31,7 +31,7 @@ static void read_allow(struct draft *d, const struct field *f, const struct node
             buf_addf(&list, "%s%.*s", list.len ? "," : "", STR_ARG(item->string));
     }
 
-    struct str stored = move_to_arena(&list, d->arena);
+    struct str stored = buf_take(&list, d->arena);
     if (stored.n) draft_add_metadata(d, STR(OPTION_ALLOW), stored);
 }
 

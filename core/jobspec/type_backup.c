@@ -141,7 +141,7 @@ static void read_backup(struct draft *d, const struct field *f, const struct nod
 
     struct buf json = { 0 };
     json_write(&json, &api_backup_policy_desc, &p, JSON_PLAIN);
-    draft_add_metadata(d, STR(OPTION_DATA_BACKUP), move_to_arena(&json, d->arena));
+    draft_add_metadata(d, STR(OPTION_DATA_BACKUP), buf_take(&json, d->arena));
 }
 
 /* ---- writing ---- */

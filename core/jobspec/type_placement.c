@@ -112,7 +112,7 @@ static void read_preferences(struct draft *d, const struct field *f, const struc
             buf_add_str(&stored, value);
         }
         draft_add_metadata(d, arena_strf(d->arena, PREFERENCE_PREFIX "%.*s", STR_ARG(attribute)),
-                           move_to_arena(&stored, d->arena));
+                           buf_take(&stored, d->arena));
     }
 }
 

@@ -10,7 +10,7 @@ static struct str write_compact(const struct api_job_configuration *job, enum jo
         short_format_write(&json, &shown, a);
     else
         long_format_write(&json, &shown, a);
-    return move_to_arena(&json, a);
+    return buf_take(&json, a);
 }
 
 const struct node *jobspec_tree(const struct api_job_configuration *job, enum jobspec_format format, struct arena *a)
@@ -113,7 +113,7 @@ struct str jobspec_update_text(const struct jobspec *spec, struct arena *a)
     struct buf json = { 0 };
     buf_addc(&json, '{');
     write_update_field(&json, spec, &settings, a);
-    struct str text = move_to_arena(&json, a);
+    struct str text = buf_take(&json, a);
     return strip_prefix(&text, "{\"update\":") ? text : STR("{}");
 }
 
@@ -133,7 +133,7 @@ void jobspec_write_with_update(struct buf *out, const struct jobspec *spec, enum
     }
     buf_addc(&json, '}');
 
-    json_layout(out, move_to_arena(&json, &a), LAYOUT_PRETTY, 0);
+    json_layout(out, buf_take(&json, &a), LAYOUT_PRETTY, 0);
     buf_addc(out, '\n');
     arena_release(&a);
 }

@@ -54,7 +54,7 @@ struct str check_headers_fragment(const struct launch_plan *plan, const struct l
     if (host.p) add_header(&out, STR("Host"), host);
     if (!out.len) return (struct str){ 0 };
 
-    return arena_take_buf(a, &out);
+    return buf_take(&out, a);
 }
 
 bool launch_checks_with_headers(const struct launch_plan *plan)

@@ -76,5 +76,5 @@ struct str placeholders_expand(struct str text, const struct placeholder_values 
     }
     buf_add_str(&out, text);
 
-    return arena_take_buf(a, &out);
+    return buf_take(&out, a);
 }

@@ -52,5 +52,5 @@ struct str registry_logins(struct str config, struct arena *a)
     json_add_name(&json, STR("auths"));
     buf_add_str(&json, auths->source);
     buf_addc(&json, '}');
-    return arena_take_buf(a, &json);
+    return buf_take(&json, a);
 }

@@ -72,7 +72,7 @@ static struct str kept_paths(const struct launch_plan *plan, struct arena *a)
 
     const struct api_mesos_container *mesos = plan->task->container ? plan->task->container->mesos : NULL;
     for (uint32_t i = 0; mesos && i < mesos->n_volumes; i++) add_kept_path(&kept, mesos->volumes[i].container_path);
-    return arena_take_buf(a, &kept);
+    return buf_take(&kept, a);
 }
 
 /* Each file is verified just before it is unpacked, since an earlier archive could replace it. */
@@ -137,7 +137,7 @@ struct str script_of_secrets(struct variable_list secrets, struct arena *a)
         add_shell_word(&script, "=", secrets.v[i].value);
         buf_addc(&script, '\n');
     }
-    return arena_take_buf(a, &script);
+    return buf_take(&script, a);
 }
 
 static bool shell_can_export_all(const struct api_command_task *c)
@@ -194,7 +194,7 @@ static struct str finish_with(struct buf *script, struct buf *last, const struct
     else
         buf_add_str(script, rest);
     buf_release(last);
-    return arena_take_buf(a, script);
+    return buf_take(script, a);
 }
 
 /* ---------------- the scripts of a process ---------------- */
@@ -285,7 +285,7 @@ struct str script_of_process(const struct launch_plan *plan, const struct launch
     add_sandbox(&script, plan, process, policy, form, a);
     if (plan->variables != VARIABLES_FROM_SCRIPT) {
         add_run(&script, plan, process, form);
-        return arena_take_buf(a, &script);
+        return buf_take(&script, a);
     }
 
     (void)buf_reserve(&run, USUAL_BYTES);
@@ -316,7 +316,7 @@ struct str script_of_http_check(struct str url, struct arena *a)
     buf_adds(&script, SCRIPT_CHECK_CURL "PATH=$PATH:/usr/bin:/bin\n");
     add_shell_word(&script,
                    "aurora_curl --silent --show-error --fail --location --insecure --globoff -o /dev/null --url ", url);
-    return arena_take_buf(a, &script);
+    return buf_take(&script, a);
 }
 
 struct str script_of_session(const struct launch_plan *plan, const struct launch_process *process,
@@ -385,5 +385,5 @@ struct str script_of_volume_check(const struct launch_plan *plan, struct arena *
     struct str group = launch_needs_volume_group(plan) ? STR(VOLUME_GROUP_ID) : STR("");
     add_shell_word(&script, "aurora_check_volume " SCRIPT_NO_DIRECTORY_STATUS " ", group);
     for (uint32_t i = 0; i < plan->n_data_mounts; i++) add_shell_word(&script, " ", plan->data_mounts[i].name);
-    return arena_take_buf(a, &script);
+    return buf_take(&script, a);
 }

@@ -113,7 +113,7 @@ static struct str script_in_scope(struct storage_site site, const struct api_job
     add_shell_word(&script, " ", arena_strf(a, "%.*s/%.*s", STR_ARG(scope->role), STR_ARG(scope->environment)));
     for (uint32_t i = 0; i < n; i++) add_shell_word(&script, " ", arguments[i]);
 
-    return arena_take_buf(a, &script);
+    return buf_take(&script, a);
 }
 
 struct str script_of_storage_check(struct storage_site site, const struct launch_plan *plan, const bool *must_exist,

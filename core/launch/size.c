@@ -108,7 +108,7 @@ static struct str joined_arguments(const struct api_command_task *command, struc
                     i < command->n_entrypoint ? command->entrypoint[i] : command->arguments[i - command->n_entrypoint]);
         buf_adds(&joined, "   ");
     }
-    return arena_take_buf(a, &joined);
+    return buf_take(&joined, a);
 }
 
 static uint64_t argument_bytes(const struct launch_plan *plan, const struct api_command_task *command,

@@ -54,7 +54,7 @@ static struct str aggregate_text(const struct api_resource_aggregate *a, struct 
         buf_addc(&b, '}');
     }
     buf_adds(&b, "]}");
-    return arena_take_buf(arena, &b);
+    return buf_take(&b, arena);
 }
 
 /* No job can have another role. */

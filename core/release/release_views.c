@@ -57,7 +57,7 @@ struct str release_summary(const struct api_release *r, struct arena *a)
         add_jobs(&out, r, API_RELEASE_JOB_STATE_DONE, r->reverts_to ? " Restored: " : " It had changed: ");
     }
 
-    return arena_take_buf(a, &out);
+    return buf_take(&out, a);
 }
 
 /* ---------------- responses ---------------- */

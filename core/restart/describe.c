@@ -87,5 +87,5 @@ void restart_describe(const struct sched *s, const struct api_job_record *record
     if (r->without_surge.p) buf_addf(&text, " update.surge is not used, because %.*s.", STR_ARG(r->without_surge));
     if (r->last_failure.p) buf_addf(&text, " %.*s", STR_ARG(r->last_failure));
 
-    out->restart_summary = arena_take_buf(a, &text);
+    out->restart_summary = buf_take(&text, a);
 }

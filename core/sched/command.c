@@ -36,7 +36,7 @@ bool command_fail(struct command *c, enum api_response_code code, const char *fm
     buf_vaddf(&b, fmt, ap);
     va_end(ap);
     set_error(c, code);
-    add_detail(c, arena_take_buf(c->a, &b));
+    add_detail(c, buf_take(&b, c->a));
     return false;
 }
 

@@ -110,6 +110,7 @@ const int32_t *instance_ids_find(const int32_t *ids, uint32_t n, int32_t id)
     return n ? bsearch(&id, ids, n, sizeof(*ids), compare_i32) : NULL;
 }
 
+/* A radix sort, least significant byte first. It reads each task once, where a comparison would read two each time. */
 void tasks_sort_by_instance(struct task_list l)
 {
     if (l.n < 2) return;

@@ -58,7 +58,7 @@ static struct str encode(const struct api_response *response, struct arena *a)
         err = tbinary_write(&b, &api_response_desc, &r);
     }
     assert(!err);
-    return arena_take_buf(a, &b);
+    return buf_take(&b, a);
 }
 
 struct api_op *repeat_op(const struct sched *s, const struct call_id *call, const struct api_response *response,

@@ -252,7 +252,7 @@ static struct str finish_list(struct buf *json, struct arena *a)
 {
     if (!json->len) return (struct str){ 0 };
     json_end_array(json);
-    return arena_take_buf(a, json);
+    return buf_take(json, a);
 }
 
 struct str routes_encode(struct route_list routes, struct arena *a)

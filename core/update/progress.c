@@ -192,7 +192,7 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
         buf_addf(&out, " An extra instance must stay healthy for %g s.", u->watch_ms / 1000.0);
     if (n < u->n_working) buf_addf(&out, " %lld instances are in progress.", (long long)u->n_working);
 
-    return arena_take_buf(a, &out);
+    return buf_take(&out, a);
 }
 
 static const char *how_it_failed(const struct sched *s, const struct updater *u, int32_t id, struct arena *a)

@@ -128,9 +128,7 @@ struct item *item_add_element(struct item *list, enum item_kind kind, struct str
 
 struct str keep_text(struct buf *text)
 {
-    struct str copy = arena_str(&client.arena, (struct str){ buf_cstr(text), (uint32_t)text->len });
-    buf_release(text);
-    return copy;
+    return buf_take(text, &client.arena);
 }
 
 struct str command_line(const struct item *command)

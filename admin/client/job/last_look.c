@@ -6,8 +6,8 @@
 
 enum { REPORT_MS = 1000 }; /* between two reports of the wait */
 
-/* Sets *undecided to the job if it is the first that needs more time. Only crashes since the first look count, because a
- * service may have needed a later job of the file. */
+/* Sets *undecided to the job if it is the first that needs more time. Only crashes since the first look count, because
+ * a service may have needed a later job of the file. */
 static enum status look_at(struct deployed_job *j, int64_t waited_ms, bool is_final,
                            const struct deployed_job **undecided)
 {

@@ -63,7 +63,7 @@ struct str explain_missing(const struct explanation *e, const struct fit_answer 
         buf_addf(&b, "%s: %s needed, %s free", kinds[k].name, amount(e->request.total[k]).text,
                  amount(c->free[k]).text);
     }
-    return arena_take_buf(a, &b);
+    return buf_take(&b, a);
 }
 
 /* ---------------- obstacles ---------------- */
@@ -227,7 +227,7 @@ static struct str constraint_remedy(const struct explanation *e, const struct ob
     buf_addf(&b, ": %u agent%s ", o->agents, o->agents == 1 ? " has" : "s have");
     for (uint32_t i = 0; i < o->n_values; i++) buf_addf(&b, "%s%.*s", i ? ", " : "", STR_ARG(o->values[i]));
     buf_adds(&b, o->n_values == 0 ? "no such attribute." : o->n_values == MAX_VALUES ? ", ..." : ".");
-    return arena_take_buf(a, &b);
+    return buf_take(&b, a);
 }
 
 static void free_port(struct api_explain_result *r, const struct obstacle *o, struct arena *a)
@@ -358,7 +358,7 @@ static struct str summary(struct sched *s, const struct explanation *e, const st
     if (!e->fitting && !waits_for_volume) add_obstacles(l, &b);
     if (!waits_for_volume) add_next_attempt(s, e, &b);
     if (g) buf_add_str(&b, explain_claim(s, store_task(s->store, e->task_id), a));
-    return arena_take_buf(a, &b);
+    return buf_take(&b, a);
 }
 
 /* ---------------- all of it ---------------- */
@@ -370,7 +370,7 @@ static struct api_obstacle api_obstacle(const struct obstacle *o, struct arena *
         veto_text(&o->veto, &b);
     else
         buf_adds(&b, texts[o->type].reason ? texts[o->type].reason : fit_hold_reason(o->type));
-    struct str reason = arena_take_buf(a, &b);
+    struct str reason = buf_take(&b, a);
     return (struct api_obstacle){ .reason = reason, .has_agents = true, .agents = (int32_t)o->agents };
 }
 

@@ -203,7 +203,7 @@ const char *copy_host_obstacle(struct sched *s, const struct api_persistent_volu
 
     struct buf why = { 0 };
     veto_text(&vetoes.v[0], &why);
-    struct str text = arena_take_buf(&s->step.scratch, &why);
+    struct str text = buf_take(&why, &s->step.scratch);
     return text.p;
 }
 

@@ -73,7 +73,8 @@ void res_text(const struct res *r, const char *allocated, struct buf *out);
 /* Appends one resource of a message, which need not be valid. */
 void res_text_proto(const Mesos__Resource *p, struct buf *out);
 
-/* Builds messages in the arena, which point to names and reservations in the table. `refined` selects the format with `reservations`. */
+/* Builds messages in the arena, which point to names and reservations in the table. `refined` selects the format
+ * with `reservations`. */
 Mesos__Resource **res_to_proto(const struct res *r, struct arena *a, bool refined, size_t *ret_n);
 
 /* Converts to thousandths. Rounds half away from zero, as Mesos does. */

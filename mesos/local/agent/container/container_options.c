@@ -373,8 +373,7 @@ static bool translate_docker(const struct translation *t)
         add_sandbox_user(t);
         sandbox_complain(&t->run->sandbox,
                          "mesos-local: a %s runs this container as the job's role, or as nobody, because other users "
-                         "can reach one of "
-                         "its directories; a real agent runs it as the image's USER, or as root\n",
+                         "can reach one of its directories; a real agent runs it as the image's USER, or as root\n",
                          t->run->config->is_server ? "server" : "trial");
     }
     if (t->is_confined && !as_role) confine_image_user(t);
