@@ -148,14 +148,14 @@ class SharedStorageTest(test_launch_table.OnAgents):
     def test_a_local_directory_is_created_only_once(self):
         local = self.dir / "local"
         self.restart(shared_storage=f"{local}@elsewhere")
-        self.apply("first", command="touch up/file", storage={"up": "up"}, service=False)
+        self.apply("first", command="touch up/file", storage={"local": "up"}, service=False)
         self.wait_reason("first", "the agent of -shared_storage")
         self.run_batch("anywhere", command="true")
         self.restart(shared_storage=f"{local}@{self.c.tasks(jobName='anywhere')[0]['assignedTask']['slaveHost']}")
         self.wait_task("first", "FINISHED")
 
         local.rename(self.dir / "away")
-        self.apply("second", command="cat up/file", storage={"up": "up"}, service=False)
+        self.apply("second", command="cat up/file", storage={"local": "up"}, service=False)
         self.wait_reason("second", "not mounted")
         self.assertFalse(local.exists())
         (self.dir / "away").rename(local)
