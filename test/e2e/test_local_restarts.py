@@ -278,6 +278,10 @@ class Outages(Supervised):
         self.assertRegex(self.end(task)[1], r"ran out of memory \(ram: 32 MB\)\. Container exited with status 137$")
         self.assertIn('raise "ram", which is 32 MB', self.await_problem("run_failed"))
 
+
+class SlowKill(Supervised):
+    """On a server of its own, since the kill stays a problem for an hour."""
+
     def test_a_kill_that_ends_its_task_slowly_counts_once(self):
         hog = """awk 'BEGIN { s = "x"; while (1) s = s s }'"""
         task = self.start("slow", f"{AWAIT_GO}; {hog}; sleep 10; exit 137", docker=DOCKER, ram="32 MB", service=False)
