@@ -23,7 +23,7 @@ modules() {
 }
 
 one_server() {
-  step upgrade $python test/server.py -v BadDaysTest
+  step upgrade $python test/server.py -v BadDaysTest WayBackTest
   SEED=$walk_seed MINUTES=20 step walk $python test/life/walk.py
 }
 

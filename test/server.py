@@ -17,10 +17,11 @@ from unittest import mock
 
 sys.path[1:1] = [str(Path(__file__).resolve().with_name(name)) for name in ("lib", "e2e")]
 from clock import LIBRARY  # noqa: E402
-from debian_image import BUILD, debian, install_build  # noqa: E402
+from debian_image import BUILD, debian, install_build, install_packages  # noqa: E402
 from engines import root_file_system  # noqa: E402
 from guest_machine import add_guest  # noqa: E402
 from machines import Machines, lasting_boot  # noqa: E402
+from official_images import add_postgres, add_python  # noqa: E402
 from one_server import ALL_UNITS, OUTSIDE, SERVER, SERVER_V6, ServerTest  # noqa: E402
 from package import with_version  # noqa: E402
 from production import ACME, ORDER, SITE, Docker, ProductionTest, put  # noqa: E402
@@ -332,6 +333,105 @@ class BadDaysTest(ServerTest):
 
         self.server.run("systemctl stop aurora-local")
         self.assertEqual((self.server.run("docker ps -aq").stdout, self.running("shop")), ("", set()))
+
+
+class WayBackTest(ServerTest):
+    """From the last release's packages to ours and back, while a visitor writes to PostgreSQL and SQLite."""
+
+    IMAGE = "localhost/shop:latest"
+    CURL = "curl -s -m 60 -H 'Host: shop.test'"
+    # Responds with the number of orders in each database.
+    WEB = """
+import os, sqlite3, psycopg2
+from contextlib import closing
+from wsgiref.simple_server import make_server
+
+def count(connection, is_order):
+    with closing(connection), connection:
+        cursor = connection.cursor()
+        cursor.execute("create table if not exists orders (n int)")
+        if is_order:
+            cursor.execute("insert into orders values (1)")
+        cursor.execute("select count(*) from orders")
+        return cursor.fetchone()[0]
+
+def app(request, respond):
+    connections = psycopg2.connect(os.environ["DATABASE_URL"]), sqlite3.connect("/state/shop.db")
+    body = " ".join(str(count(connection, request["PATH_INFO"] == "/order")) for connection in connections)
+    respond("200 OK", [])
+    return [body.encode()]
+
+make_server("", 8000, app).serve_forever()
+"""
+    JOBS = [
+        {"job": "shop/prod/db", "docker": {"image": "postgres:17"}, "ram": "256 MB",
+         "ports": {"sql": {"container": 5432}}, "data": {"size": "200 MB", "mount": "/var/lib/postgresql/data"},
+         "secrets": {"POSTGRES_PASSWORD": "db"}, "stop_signal": "SIGINT", "update": {"watch": "1s"},
+         "health": {"command": "pg_isready -q -t 0 -U postgres -h 127.0.0.1", "timeout": "1m", "grace": "5m"}},
+        {"job": "shop/prod/web", "docker": {"image": IMAGE}, "args": ["python3", "-c", WEB], "ram": "128 MB",
+         "ports": {"http": {"container": 8000}}, "data": {"size": "16 MB", "mount": "/state"}, "stop": "1s",
+         "env": {"DATABASE_URL": {"template": "postgres://postgres:%secret:db%@db/postgres"}},
+         "health": {"path": "/", "timeout": "1m"}, "update": {"watch": "1s"},
+         "routes": [{"host": "shop.test", "certificate": "none", "password": {"secret": "site"}}]},
+    ]
+
+    def setUp(self) -> None:
+        machines = self.enterContext(Machines())
+        self.outside = machines.add("outside", OUTSIDE)
+        self.server = machines.add("server", SERVER, debian())
+
+    def open_shop(self) -> None:
+        self.type("sudo aurora-setup init")
+        add_postgres(Docker(self.server), "postgres:17")
+        add_python(Docker(self.server), self.IMAGE)
+        self.type("aurora secret set shop/prod/db <<<barley && aurora secret set shop/prod/site <<<guest:oats")
+        self.save("shop.json", json.dumps({"application": "shop/prod/store", "jobs": self.JOBS}))
+        self.type("aurora job run shop.json")
+        self.until("the site responds", lambda: self.orders() == "0 0")
+
+        # The tag now names an image that cannot run the site.
+        Docker(self.server).run("import", "-", self.IMAGE, data=root_file_system(["sh"], {}))
+
+    def orders(self) -> str:
+        return self.outside.run(f"{self.CURL} -u guest:oats {SERVER}", check=False).stdout
+
+    def statuses(self, visitor: str) -> list[str]:
+        return self.outside.run(f"cat /srv/{visitor}").stdout.split()
+
+    def start_visitor(self, name: str, options: str) -> None:
+        request = f"{self.CURL} {options} -o /dev/null -w '%{{http_code}}\\n' {SERVER}/order"
+        put(self.outside, f"/srv/{name}.sh", f"until [ -e /srv/enough ]; do {request} >>/srv/{name}; sleep 0.1; done")
+        self.outside.run(f"touch /srv/{name}; systemd-run -q --unit={name} sh /srv/{name}.sh")
+
+    def change_to(self, build: Path) -> None:
+        before = self.server.run(CONTAINERS).stdout, self.running("shop")
+        install_packages(self.server, build)
+        version = (build.parent / "VERSION").read_text().strip()
+        self.assertIn(f"Upgraded to {version}", self.type("sudo aurora-setup upgrade"))
+        n = len(self.statuses("buyer"))
+        self.until(f"orders under {version}", lambda: len(self.statuses("buyer")) > n + 100)
+        self.assertEqual((self.server.run(CONTAINERS).stdout, self.running("shop")), before)
+        self.assertEqual((set(self.statuses("buyer")), set(self.statuses("stranger"))), ({"200"}, {"401"}))
+
+    def test_no_task_restarts_and_no_request_fails(self) -> None:
+        last = Path(build_release(RELEASES[-1], targets=["deb"]))
+        install_packages(self.server, last)
+        self.open_shop()
+        self.start_visitor("buyer", "-u guest:oats")
+        self.start_visitor("stranger", "")
+
+        self.change_to(BUILD)
+        self.assertIn("OK: A rollback", self.type("aurora_admin check --rollback-to=0.10.0"))
+        self.change_to(last)
+        self.change_to(BUILD)
+        self.outside.run("touch /srv/enough; while systemctl -q is-active buyer; do sleep 0.2; done")
+        orders = self.statuses("buyer")
+        self.assertEqual(set(orders), {"200"})
+        print(f"{len(orders)} orders have succeeded", flush=True)
+
+        # New tasks have the released image, and every order.
+        self.type("aurora app restart shop/prod/store")
+        self.assertEqual(self.orders(), f"{len(orders)} {len(orders)}")
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 import offsite
-from debian_image import BUILD
+from debian_image import BUILD, install_packages
 from machines import Machine
 from restored_shop import serve_repository
 from setup_cluster import AGENTS, SERVERS
@@ -16,15 +16,11 @@ from visited_cluster import VisitedCluster
 
 TIER = "mesos"
 
-APT = "DEBIAN_FRONTEND=noninteractive apt-get install -qy --allow-downgrades --no-install-recommends"
-
 
 class PackagesTest(VisitedCluster):
     @classmethod
     def install(cls, machine: Machine, build: Path) -> None:
-        packages = [f"/host{path}" for path in build.glob("aurora-*.deb") if "-dbgsym_" not in path.name]
-        assert packages, f"{build} has no packages"
-        machine.run(f"{APT} {shlex.join(packages)}")
+        install_packages(machine, build)
 
     def change_to(self, build: Path) -> None:
         tasks = self.running()

@@ -124,5 +124,13 @@ def install_build(machine: Machine, build: Path = BUILD) -> None:
         systemd-sysusers && systemd-tmpfiles --create aurora-scheduler.conf && systemctl enable aurora-scheduler""")
 
 
+def install_packages(machine: Machine, build: Path) -> None:
+    """The .deb files of a build, also in place of later ones."""
+    packages = [f"/host{path}" for path in build.glob("aurora-*.deb") if "-dbgsym_" not in path.name]
+    assert packages, f"{build} has no packages"
+    machine.run("DEBIAN_FRONTEND=noninteractive apt-get install -qy --allow-downgrades --no-install-recommends "
+                + shlex.join(packages))
+
+
 if __name__ == "__main__":
     debian()
