@@ -8,7 +8,7 @@ enum { TOGETHER = 8 }; /* entries in a line of the processor's cache */
 
 /* Ids are often consecutive, and so are the tasks that come or go together. A few neighbours therefore stay together.
  * These groups are scattered, so that there are gaps, and a removal looks at few entries. */
-static uint32_t home(const struct instances *t, int32_t id)
+static inline uint32_t home(const struct instances *t, int32_t id)
 {
     uint32_t hash = (uint32_t)id / TOGETHER * UINT32_C(2654435769); /* 2^32 / golden ratio */
     uint32_t group = (uint32_t)((uint64_t)hash * (t->cap / TOGETHER) >> 32);
@@ -20,7 +20,7 @@ static uint32_t after(const struct instances *t, uint32_t at)
     return (at + 1) & (t->cap - 1);
 }
 
-static void put(struct instances *t, struct slot *slot)
+static inline void put(struct instances *t, struct slot *slot)
 {
     uint32_t at = home(t, slot->instance_id);
     while (t->v[at]) at = after(t, at);
