@@ -31,7 +31,10 @@ echo "home: $HOME" | sed "s|$MESOS_SANDBOX|sandbox|"
 echo "directory: $PWD" | sed "s|$MESOS_SANDBOX|sandbox|"
 
 cd "${MESOS_SANDBOX:?}" || exit
-echo "sandbox:" .[!.]* ./* | sed 's/[0-9a-f][0-9a-f-]\{35\}/UUID/g'
+
+# The agent writes its notes of the output's times at any moment.
+echo "sandbox: $(find . -mindepth 1 -maxdepth 1 ! -name '.aurora-*.times*' | sort | xargs)" |
+    sed 's/[0-9a-f][0-9a-f-]\{35\}/UUID/g'
 find . -mindepth 1 -maxdepth 1 ! -name 'std*' ! -type d -exec rm -f {} +
 
 # The check appends a line. Its first may be from before the cleaning.
