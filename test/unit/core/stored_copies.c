@@ -157,8 +157,8 @@ static void test_data_in_parts_reads_like_any_other(void **state)
     const struct config *stored = store_task(s, STR("t0"))->config;
     assert_int_equal(stored->api->executor_config->data.n_parts, 3);
 
-    const struct api_task_config *forms[] = { stored->api, thrift_clone(d, stored->api, &texts) };
-    for (size_t i = 0; i < sizeof(forms) / sizeof(*forms); i++) {
+    const struct api_task_config *forms[2] = { stored->api, thrift_clone(d, stored->api, &texts) };
+    for (size_t i = 0; i < 2; i++) {
         assert_string_equal(executor_data(forms[i]->executor_config, &texts).p, data_with_file(1).p);
         assert_string_equal(as_json(forms[i]), as_json(given));
         assert_string_equal(thrift_describe(d, forms[i], &texts).p, thrift_describe(d, given, &texts).p);
