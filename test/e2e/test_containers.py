@@ -259,9 +259,13 @@ class Containers(OnCluster):
                 self.apply(name, **in_container(kind, SHELL),
                            command="trap 'echo late; exit' TERM; echo early; sleep 999 & wait")
                 self.wait_output(self.wait_task(name, "RUNNING"), "early")
-                time.sleep(2)  # each note spans a while
-                between = datetime.datetime.now(datetime.UTC).isoformat()
-                time.sleep(2)
+
+                def moment_after_output(job=job):
+                    now = datetime.datetime.now(datetime.UTC).isoformat()
+                    return now if self.type(f"aurora task logs --since {now} {job}") == "" else None
+
+                between = wait_until(moment_after_output, DEADLINE_S, 0.2, "the first line is noted")
+                time.sleep(2)  # the input: a silence longer than the second between two notes
                 self.type(f"aurora job killall {job}")
 
                 def periods(job=job, at=between):
