@@ -26,8 +26,10 @@
 #define LIMIT_ROLE_SECRETS 1000
 #define LIMIT_STORED_SECRETS 10000
 #define LIMIT_SECRET_JOBS 100
-/* Replaced or deleted values of one secret; enough for a new one every hour. The state's size limits their total. */
+/* Replaced or deleted values of one secret, enough for a new one every hour; of a role; of the cluster. */
 #define LIMIT_KEPT_VALUES 1000
+#define LIMIT_ROLE_KEPT_VALUES 10000
+#define LIMIT_CLUSTER_KEPT_VALUES 50000
 /* Keys in -secrets_key_file, and the secrets that one call encrypts again. */
 #define LIMIT_SECRET_KEYS 16
 #define LIMIT_REENCRYPTED_SECRETS 50

@@ -101,6 +101,17 @@ static bool may_get_value(struct command *c, struct str role, struct str environ
                   secret_text(c, role, environment, name), LIMIT_KEPT_VALUES);
 }
 
+/* Any new value can become a kept one, since a deletion is always possible. */
+static bool role_may_get_values(struct command *c, struct str role)
+{
+    static const char wait[] = "which is the limit. Each is kept for 30 days. Wait for the oldest to expire.";
+    if (deleted_secrets_reach(c->s, role, LIMIT_ROLE_KEPT_VALUES))
+        return REJECT(c, "The role %s has %d earlier values of secrets, %s", role.p, LIMIT_ROLE_KEPT_VALUES, wait);
+    if (deleted_secrets_reach(c->s, (struct str){ 0 }, LIMIT_CLUSTER_KEPT_VALUES))
+        return REJECT(c, "The cluster has %d earlier values of secrets, %s", LIMIT_CLUSTER_KEPT_VALUES, wait);
+    return true;
+}
+
 static bool environment_ok(struct command *c, struct str environment)
 {
     const struct sched_config *config = &c->s->config;
@@ -188,8 +199,9 @@ void cmd_set_secret(struct command *c)
     assert(in->n_encrypted == 1);
     const struct api_stored_secret *old = store_secret(c->s->store, args->role, args->environment, args->name);
     if (!old && !has_room_for(c, args->role, 1)) return;
-    if ((!old || replaces_other_value(c, old, 0)) && !may_get_value(c, args->role, args->environment, args->name))
-        return;
+    bool is_new_value = !old || replaces_other_value(c, old, 0);
+    if (is_new_value && !may_get_value(c, args->role, args->environment, args->name)) return;
+    if (is_new_value && !role_may_get_values(c, args->role)) return;
     if (!long_command_fits(c, in->encrypted->ciphertext.n)) return;
     const char *text = secret_text(c, args->role, args->environment, args->name);
     if (!args->environment.p) warn_of_hiding_environments(c, args->role, args->name);
@@ -293,6 +305,8 @@ static bool copy_ok(struct command *c, const struct api_copy_secrets_args *args)
         n_new += is_new;
         bytes += all.v[i]->ciphertext.n;
     }
+    /* The kept values grow with each batch, so only the first one asks. */
+    if (!args->after.p && !role_may_get_values(c, args->role)) return false;
     return has_room_for(c, args->role, n_new) && long_command_fits(c, bytes);
 }
 

@@ -47,7 +47,6 @@ static bool is_same_secret(const struct api_stored_secret *a, const struct api_s
 /* The kept values of one secret. */
 struct kept_values {
     const struct api_feature_record *first, *last; /* those with the highest and the lowest rank; NULL: none */
-    uint32_t n;
 };
 
 static struct kept_values find_values(const struct sched *s, const struct api_stored_secret *secret)
@@ -57,34 +56,46 @@ static struct kept_values find_values(const struct sched *s, const struct api_st
         if (!can_be_restored(s, r) || !is_same_secret(r->sealed, secret)) continue;
         if (!all.first || r->rank > all.first->rank) all.first = r;
         if (!all.last || r->rank < all.last->rank) all.last = r;
-        all.n++;
     }
     return all;
 }
 
-/* The keys are that of the secret, and that key with #1, #2 and so on. */
-static struct str find_free_key(const struct sched *s, const struct api_stored_secret *secret, struct arena *a)
+/* The keys are that of the secret, and that key with #1, #2 and so on. *ret_slot is the number in the result. */
+static struct str find_free_key(const struct sched *s, const struct api_stored_secret *secret, struct arena *a,
+                                int *ret_slot)
 {
     struct str first = stored_secret_key(secret, a), key = first;
-    for (int slot = 1; can_be_restored(s, store_record(s->store, KIND, key)); slot++)
-        key = arena_strf(a, "%.*s#%d", STR_ARG(first), slot);
+    for (*ret_slot = 0; can_be_restored(s, store_record(s->store, KIND, key));)
+        key = arena_strf(a, "%.*s#%d", STR_ARG(first), ++*ret_slot);
     return key;
 }
 
-bool deleted_secret_is_full(const struct sched *s, const struct api_stored_secret *secret)
+bool deleted_secret_is_full(struct sched *s, const struct api_stored_secret *secret)
 {
-    return store_record_count(s->store, KIND) >= LIMIT_KEPT_VALUES && find_values(s, secret).n >= LIMIT_KEPT_VALUES;
+    int slot;
+    (void)find_free_key(s, secret, &s->step.scratch, &slot);
+    return slot >= LIMIT_KEPT_VALUES;
+}
+
+bool deleted_secrets_reach(const struct sched *s, struct str role, uint32_t limit)
+{
+    if (store_record_count(s->store, KIND) < limit) return false;
+    uint32_t n = 0;
+    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, KIND, r));)
+        n += can_be_restored(s, r) && (!role.p || str_eq(role, r->sealed->role));
+    return n >= limit;
 }
 
 void deleted_secret_keep(struct sched *s, const struct api_stored_secret *secret, enum kept_place place)
 {
     struct arena *a = &s->step.scratch;
     struct kept_values all = find_values(s, secret);
+    int slot;
     struct api_feature_record r = { .kind = KIND,
-                                    .key = find_free_key(s, secret, a),
+                                    .key = find_free_key(s, secret, a, &slot),
                                     .sealed = thrift_clone(&api_stored_secret_desc, secret, a) };
     THRIFT_SET(&r, expires_ms, s->wall_ms + KEPT_MS);
-    if (all.n) THRIFT_SET(&r, rank, place == RESTORED_FIRST ? all.first->rank + 1 : all.last->rank - 1);
+    if (all.first) THRIFT_SET(&r, rank, place == RESTORED_FIRST ? all.first->rank + 1 : all.last->rank - 1);
     step_save_record(&s->step, &r);
     watch_expiry(s);
 }

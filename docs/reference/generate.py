@@ -235,6 +235,8 @@ STORED_LIMITS = {
     "HOST_ROUTES": ("routes of a host", "A job with another is rejected."),
     "ROUTE_PASSWORDS": ("paths with a password, of a host or a job", "A job with another is rejected."),
     "KEPT_VALUES": ("replaced or deleted values of a secret", "A further value is rejected."),
+    "ROLE_KEPT_VALUES": ("replaced or deleted values of a role's secrets", "A further value is rejected."),
+    "CLUSTER_KEPT_VALUES": ("replaced or deleted values of all secrets", "A further value is rejected."),
     "ROUTE_HOSTS": ("hosts with routes", "A job with another is rejected."),
     "ROUTES": ("routes of all jobs", "A job with another is rejected."),
     "EDGES": ("edges", "Another gets no routes."),

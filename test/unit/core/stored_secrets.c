@@ -342,6 +342,23 @@ static void a_secret_with_too_many_values_gets_no_further_one(void **state)
     assert_string_equal(set_secret(r, "role", "db", "more"), REPLACED("role/db"));
 }
 
+static void a_role_with_too_many_values_gets_no_further_one(void **state)
+{
+    struct rig *r = *state;
+    enum { NAMES = 20 };
+    for (int i = 0; i < NAMES + LIMIT_ROLE_KEPT_VALUES; i++)
+        assert_null(strstr(set_secret(r, "role", TEXT("name%d", i % NAMES), TEXT("v%d", i)), "limit"));
+    assert_non_null(strstr(set_secret(r, "role", "db", "more"), "The role role has 10000 earlier values"));
+    assert_non_null(strstr(set_secret(r, "role", "new", "more"), "The role role has 10000 earlier values"));
+    assert_string_equal(set_secret(r, "other", "db", "a"), "OK");
+
+    assert_string_equal(call_on_db(r, "deleteSecret"), "OK");
+    assert_string_equal(restore(r), "first");
+
+    r->clock_set_ms = INT64_C(31) * 24 * 3600 * 1000;
+    assert_string_equal(set_secret(r, "role", "db", "more"), REPLACED("role/db"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -355,6 +372,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(restores_go_back_through_all_earlier_values, set_up, tear_down),
         cmocka_unit_test_setup_teardown(no_value_is_pushed_out, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_secret_with_too_many_values_gets_no_further_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_role_with_too_many_values_gets_no_further_one, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
