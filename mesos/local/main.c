@@ -1,5 +1,6 @@
 /* mesos-local: the runtime of one server. It runs the scheduler's tasks on this machine, and speaks to it as a Mesos
  * master with its agents would. The trial, tests and benchmarks use it too. README.md describes its parts. */
+#include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/wire.h"
 
 #include "core/base/err.h"
@@ -13,6 +14,7 @@
 #include "mesos/transfer/program.h"
 
 #include <assert.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,7 +31,7 @@ struct program {
     bool stops_all, ending;
 };
 
-enum { DELIVERY_POLL_MS = 20, DELIVERY_POLLS = 100 };
+enum { DELIVERY_POLL_MS = 20, DELIVERY_POLLS = 100, CREDENTIALS_BYTES = 1 << 20 };
 
 static void log_line(enum log_level level, const char *line, void *arg)
 {
@@ -108,17 +110,6 @@ static void watch_signals(struct program *p)
     }
 }
 
-static int read_file(const char *path, struct buf *out)
-{
-    FILE *f = fopen(path, "re");
-    if (!f) return ERR_NOT_FOUND;
-    size_t n;
-    while ((n = fread(buf_reserve(out, 4096), 1, 4096, f)) > 0 && out->len < (1 << 20)) buf_commit(out, n);
-    int err = ferror(f) ? ERR_IO : 0;
-    fclose(f);
-    return err;
-}
-
 /* Scripts wait for this line. */
 static void say_ready(const struct wire *w)
 {
@@ -138,7 +129,8 @@ static int serve(struct program *p, const struct options *o)
     struct str text = { 0 };
     int err = 0;
     if (o->credentials) {
-        err = read_file(o->credentials, &credentials);
+        int fd = open(o->credentials, O_RDONLY | O_CLOEXEC);
+        err = files_read(fd, 0, CREDENTIALS_BYTES, &credentials, &(uint64_t){ 0 });
         if (err) buf_addf(&err_text, "cannot read %s", o->credentials);
         text = (struct str){ buf_cstr(&credentials), (uint32_t)credentials.len };
     }

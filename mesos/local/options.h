@@ -6,16 +6,16 @@
 #include "mesos/local/testing/sim.h"
 
 struct options {
-    const char *ip, *advertise_ip, *hostname, *work_dir, *credentials, *agent_resources, *attributes;
+    const char *ip, *hostname, *work_dir, *credentials, *agent_resources, *attributes;
     const char *agent_hostname, *calls, *private_file, *container_engine, *cni_network, *shared_ports;
     const char *reserved_accounts, *public_ports, *fetch_ca, *cgroup_parent, *job_addresses;
     const char *cgroup_root; /* no option: main() finds it for --server */
-    uint16_t port, advertise_port, dns_port;
-    uint32_t agents, burst_limit, max_processes, gc_headroom;
+    uint16_t port, dns_port;
+    uint32_t agents, max_processes, gc_headroom;
     bool switch_user, simulate, authenticate, help, verbose, server, keep_key, control;
-    bool enforce_memory, enforce_disk, trim_output, http_command_executor, stop_gracefully;
+    bool enforce_memory, enforce_disk, trim_output, stop_gracefully;
     uint64_t seed;
-    int64_t allocation_interval_ms, offer_timeout_ms, agent_reregister_ms, authentication_timeout_ms, gc_delay_ms;
+    int64_t allocation_interval_ms, agent_reregister_ms, authentication_timeout_ms, gc_delay_ms;
     int64_t image_gc_delay_ms;
     struct sim_script script;
 };

@@ -123,41 +123,11 @@ static void *run_task(struct task *t, const Mesos__TaskInfo *info, void *arg)
     return runner_run(w->runner, t, info);
 }
 
-static void kill_task(void *run, int64_t grace_ms, void *arg)
-{
-    (void)arg;
-    runner_kill(run, grace_ms);
-}
-
-static void forget_task(void *run, void *arg)
-{
-    (void)arg;
-    runner_forget(run);
-}
-
 static void release_task(const struct task *t, void *arg)
 {
     struct wire *w = arg;
     /* At the end the master drops all tasks, but the next mesos-local still has to report them. */
     if (!w->closing) runner_release(w->runner, t);
-}
-
-static void on_task_event(struct task *t, Mesos__TaskState state, int reason, const char *message, void *arg)
-{
-    struct wire *w = arg;
-    master_task_event(w->m, t, state, reason, message, wire_now(w));
-}
-
-static void on_task_health(struct task *t, bool healthy, bool kill, void *arg)
-{
-    struct wire *w = arg;
-    master_task_health(w->m, t, healthy, kill, wire_now(w));
-}
-
-static void on_memory_kill(struct task *t, const char *message, void *arg)
-{
-    struct wire *w = arg;
-    master_task_memory_kill(w->m, t, message, wire_now(w));
 }
 
 /* ---------------- time ---------------- */
@@ -210,8 +180,6 @@ static int open_port(struct wire *w, struct buf *err_text)
     struct libprocess_config c = { .loop = w->loop,
                                    .ip = w->options.ip,
                                    .port = w->port ? w->port : w->options.port,
-                                   .advertise_ip = w->options.advertise_ip,
-                                   .advertise_port = w->options.advertise_port,
                                    .max_out_bytes = LIMIT_LOCAL_OUT_BYTES,
                                    .tls = w->tls };
     struct lp_handlers h = { .on_message = on_message, .on_exited = on_exited, .arg = w };
@@ -290,17 +258,15 @@ static struct master_config master_settings(struct wire *w)
     struct master_config c = { .hostname = o->hostname ? o->hostname : o->ip,
                                .seed = o->seed,
                                .allocation_interval_ms = o->allocation_interval_ms,
-                               .offer_timeout_ms = o->offer_timeout_ms,
                                .agent_reregister_ms = o->agent_reregister_ms,
                                .authenticate = o->authenticate,
                                .simulator = &w->simulation.simulator,
                                .shared_ports = o->shared_ports,
-                               .http_command_executor = o->http_command_executor,
                                .io = { .send = send_message, .link = link_peer, .arg = w } };
     if (!o->simulate) {
         c.io.run = run_task;
-        c.io.kill = kill_task;
-        c.io.forget = forget_task;
+        c.io.kill = runner_kill;
+        c.io.forget = runner_forget;
         c.io.release = release_task;
         c.io.checkpoint = checkpoint_volumes;
         c.io.recover = recover_volumes;
@@ -324,7 +290,6 @@ static void make_parts(struct wire *w)
     w->volumes = volume_store_new(w->loop, w->work_dir);
     simulation_init(&w->simulation);
     w->simulation.script = o->script;
-    w->simulation.burst_limit = o->burst_limit;
     w->m = master_new(&mc, wire_now(w));
     w->authn = authn_new(&ac);
     w->faults = faults_new(&fc);
@@ -425,14 +390,10 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
                                   .dns_port = o->dns_port,
                                   .job_addresses = o->job_addresses,
                                   .guard = guard,
-                                  .on_event = on_task_event,
-                                  .on_health = on_task_health,
-                                  .on_memory_kill = on_memory_kill,
-                                  .arg = w };
+                                  .master = w->m,
+                                  .clock_base_ms = w->clock_base_ms };
     if (!err && !o->simulate) err = runner_new(&rcfg, &w->runner);
-    if (!err && o->private_file)
-        err =
-            private_tls_new(o->private_file, o->keep_key, o->advertise_ip ? o->advertise_ip : o->ip, &w->tls, err_text);
+    if (!err && o->private_file) err = private_tls_new(o->private_file, o->keep_key, o->ip, &w->tls, err_text);
     if (!err && !o->private_file) err = libprocess_tls(&w->tls, err_text);
     if (!err) err = open_port(w, err_text);
     if (err) {
@@ -441,7 +402,7 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
         free_parts(w);
         return err;
     }
-    if (w->runner) runner_start(w->runner, w->m);
+    if (w->runner) runner_start(w->runner);
     start_handles(w);
     return 0;
 }

@@ -537,22 +537,6 @@ class Network(Local):
         offered = [r["ranges"]["range"] for o in offers for r in o["resources"] if r["name"] == "ports"]
         self.assertEqual(sorted((r["begin"], r["end"]) for ranges in offered for r in ranges), [(31000, 31004), (31005, 31010)])
 
-    def test_bursts(self):
-        """At the limit and one past it. A task that has reached RUNNING no longer counts."""
-        s = self.start_simulated("--burst-limit=3", "--script=running=100")
-        for first in ("a", "b"):
-            offer = s.offer()
-            s.accept(offer, *[command_task(f"{first}{i}", offer, "x") for i in range(4)], refuse=0.0)
-            ends = {}
-            while len(ends) < 4:
-                u = s.update()
-                if u["state"] != "TASK_STARTING":
-                    ends[u["task_id"]["value"]] = u["state"], u.get("reason")
-            self.assertEqual(ends.pop(f"{first}3"), ("TASK_FAILED", "REASON_EXECUTOR_REGISTRATION_TIMEOUT"))
-            self.assertEqual(set(ends.values()), {("TASK_RUNNING", None)})
-            until(lambda: self.control("/offers/rescind")["rescinded"])  # what was left is offered again
-            s.expect("RescindResourceOfferMessage")
-
     def test_many(self):
         """Thousands of tasks on thousands of agents, each acknowledged."""
         s = self.start_simulated("--agents=1000", "--script=lifetime=-")

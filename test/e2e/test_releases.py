@@ -196,6 +196,8 @@ REMOVED = {
     "subcommand aurora-scheduler log new-replica": "new-replica",
     "metric problems_data_outside_volume": "data_outside_volume",
     "field aurora app history www/prod/store --json .releases[].jobs[].restartId str": "restartId",
+    **{f"option mesos-local --{name}": f"--{name}"
+       for name in ("advertise-ip", "advertise-port", "burst-limit", "http-command-executor", "offer-timeout")},
 }
 
 

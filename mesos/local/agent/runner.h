@@ -36,20 +36,16 @@ struct runner_config {
     uint32_t gc_headroom;
     struct volume_store *volumes; /* outlives the runner too */
 
-    void (*on_event)(struct task *t, Mesos__TaskState state, int reason, const char *message, void *arg);
-    /* A result of the task's health checks. With `kill`, runner_kill() must follow. */
-    void (*on_health)(struct task *t, bool healthy, bool kill, void *arg);
-    /* The kernel has killed a process of the task for lack of memory, and that has not ended the task. */
-    void (*on_memory_kill)(struct task *t, const char *message, void *arg);
-    void *arg;
+    struct master *master; /* it hears of the runs that have a task */
+    int64_t clock_base_ms; /* the master's clock minus the loop's */
 };
 
 /* ERR_IO if the work folder cannot be created. */
 int runner_new(const struct runner_config *c, struct runner **ret);
 /* Gives the tasks that an earlier mesos-local has stored to the master, and adopts their containers. Only from now on
  * does the runner change anything that the earlier one has left, so call it when nothing can make the start fail. */
-void runner_start(struct runner *r, struct master *m);
-/* The functions of struct master_io. on_event is called later, from the loop. */
+void runner_start(struct runner *r);
+/* The functions of struct master_io. The master hears of the task later, from the loop. */
 void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info);
 void runner_kill(void *run, int64_t grace_ms);
 void runner_forget(void *run);

@@ -33,9 +33,9 @@ struct master_io {
      * group, info->executor is the executor of the group. */
     void *(*run)(struct task *t, const Mesos__TaskInfo *info, void *arg);
     /* Ends the command, with SIGKILL only after the grace period. master_task_event() follows. */
-    void (*kill)(void *run, int64_t grace_ms, void *arg);
+    void (*kill)(void *run, int64_t grace_ms);
     /* Ends the command at once. Its task no longer exists, so no event may follow. */
-    void (*forget)(void *run, void *arg);
+    void (*forget)(void *run);
     /* The agent no longer has the task, usually because its end has been acknowledged. May be NULL. */
     void (*release)(const struct task *t, void *arg);
     /* Stores all reservations and volumes of the agent with this number, and returns them (NULL: see err_text) when an
@@ -59,11 +59,9 @@ struct master_config {
     const char *hostname;
     uint64_t seed;
     int64_t allocation_interval_ms;
-    int64_t offer_timeout_ms;    /* then an offer is rescinded; 0: never */
     int64_t agent_reregister_ms; /* then a disconnected agent becomes unreachable */
     bool authenticate;           /* refuse frameworks that are not authenticated */
     struct simulator *simulator; /* borrowed */
-    bool http_command_executor;  /* the exit of a command survives a restart of its agent */
     const char *shared_ports;    /* like "[1024-9999]": every agent offers them too; NULL: none; not copied */
     struct master_io io;
 };

@@ -27,7 +27,6 @@ struct offered *offer_find(struct master *m, const char *id)
 
 void offer_remove(struct master *m, struct offered *o)
 {
-    alarm_stop(&m->timers, &o->timeout);
     HASH_DEL(m->offers, o);
     DL_DELETE2(o->fw->offers, o, fw_prev, fw_next);
     DL_DELETE2(o->agent->offers, o, agent_prev, agent_next);
@@ -240,12 +239,6 @@ static Mesos__Offer *offer_proto(const struct master *m, struct offered *o, stru
     return p;
 }
 
-static void timed_out(void *arg)
-{
-    struct offered *o = arg;
-    offer_rescind(o->fw->m, o);
-}
-
 /* Sends all new offers of a framework in one message, as Mesos does. */
 static void send_offers(struct master *m, struct framework *f, struct offered *first)
 {
@@ -259,8 +252,6 @@ static void send_offers(struct master *m, struct framework *f, struct offered *f
         char pid[UPID_TEXT_MAX];
         msg.offers[msg.n_offers++] = offer_proto(m, o, &mem);
         msg.pids[msg.n_pids++] = (char *)arena_str(&mem, str_c(agent_pid(o->agent, pid))).p;
-        if (m->config.offer_timeout_ms > 0)
-            alarm_start(&m->timers, &o->timeout, m->now_ms + m->config.offer_timeout_ms, timed_out, o);
     }
     assert(msg.n_offers == n);
     framework_send(m, f, &msg.base);

@@ -79,7 +79,6 @@ struct offered {
     struct agent *agent;
     const char *role; /* a role of fw */
     struct res res;
-    struct alarm timeout;
     UT_hash_handle hh;
     struct offered *fw_prev, *fw_next, *agent_prev, *agent_next;
 };

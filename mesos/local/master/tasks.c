@@ -188,7 +188,7 @@ void task_drop_agent_half(struct master *m, struct task *t)
     alarm_stop(&m->timers, &t->retry);
     alarm_stop(&m->timers, &t->sim);
     free_updates(t);
-    if (t->run) m->config.io.forget(t->run, m->config.io.arg);
+    if (t->run) m->config.io.forget(t->run);
     t->run = NULL;
     if (m->config.io.release) m->config.io.release(t, m->config.io.arg);
     if (!t->at_master && !t->unreachable) task_free(m, t);
@@ -247,7 +247,7 @@ void task_kill(struct master *m, struct task *t, int64_t grace_ms)
     t->killing = true;
     if (grace_ms < 0) grace_ms = t->kill_grace_ms;
     if (t->run) {
-        m->config.io.kill(t->run, grace_ms < 0 ? LIMIT_LOCAL_KILL_GRACE_MS : grace_ms, m->config.io.arg);
+        m->config.io.kill(t->run, grace_ms < 0 ? LIMIT_LOCAL_KILL_GRACE_MS : grace_ms);
     } else {
         m->config.simulator->kill(t);
     }
@@ -532,7 +532,7 @@ void master_task_event(struct master *m, struct task *t, Mesos__TaskState state,
         leave_executor(m, t);
     }
     /* The default command executor sends its last update once, and exits a second later. */
-    if (over && reason < 0 && !t->custom && t->agent->restarting && !m->config.http_command_executor) {
+    if (over && reason < 0 && !t->custom && t->agent->restarting) {
         state = MESOS__TASK_STATE__TASK_FAILED;
         reason = MESOS__TASK_STATUS__REASON__REASON_EXECUTOR_TERMINATED;
         message = "Executor terminated";

@@ -262,30 +262,7 @@ static void starts(void *arg)
     step_after(m, t, &script_of(m, t)->running, runs);
 }
 
-/* An agent that starts too many executors at once is so busy that the last ones do not register in time. */
-static bool overloaded(const struct master *m, const struct agent *a)
-{
-    uint32_t starting = 0;
-    const struct task *t;
-    if (!simulation_of(m)->burst_limit) return false;
-    DL_FOREACH(a->tasks, t)
-    {
-        starting += t->on_agent && (t->run_state == MESOS__TASK_STATE__TASK_STAGING ||
-                                    t->run_state == MESOS__TASK_STATE__TASK_STARTING);
-    }
-    return starting > simulation_of(m)->burst_limit;
-}
-
-static void times_out(void *arg)
-{
-    struct task *t = arg;
-    struct master *m = t->agent->m;
-    master_task_event(m, t, MESOS__TASK_STATE__TASK_FAILED,
-                      MESOS__TASK_STATUS__REASON__REASON_EXECUTOR_REGISTRATION_TIMEOUT,
-                      "Executor did not register within 1mins", m->now_ms);
-}
-
-/* The script that a task brings: the text after "sim:" in its command, or the value of its label "mesos-local.sim". */
+/* The script that a task brings: the text after "sim:" in its command. */
 static struct str own_script(const Mesos__TaskInfo *info)
 {
     const char *command = info->command ? info->command->value : NULL;
@@ -298,8 +275,6 @@ static struct str own_script(const Mesos__TaskInfo *info)
     /* The scheduler's own task on a new volume takes no time. */
     if (str_has_prefix(str_c(info->task_id->value), VOLUME_OPENER_PREFIX))
         return STR("starting=0 running=0 lifetime=0 outcome=finished");
-    for (size_t i = 0; info->labels && i < info->labels->n_labels; i++)
-        if (strcmp(info->labels->labels[i]->key, "mesos-local.sim") == 0) return str_c(info->labels->labels[i]->value);
     return (struct str){ 0 };
 }
 
@@ -320,7 +295,7 @@ static void start_task(struct simulator *simulator, struct task *t, const Mesos_
         }
         buf_release(&err_text);
     }
-    step_after(m, t, &script_of(m, t)->starting, overloaded(m, t->agent) ? times_out : starts);
+    step_after(m, t, &script_of(m, t)->starting, starts);
 }
 
 static void kill_task(struct task *t)

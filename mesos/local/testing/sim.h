@@ -1,5 +1,5 @@
 /* Scripts for simulated tasks: which states they go through, and when. There is one script for all tasks, and a task
- * can bring its own in its command or in a label. A script consists of settings, separated by blanks:
+ * can bring its own in its command. A script consists of settings, separated by blanks:
  *
  *     starting=10 running=50 lifetime=1000-5000 outcome=failed:10,finished:90 kill=0 message=words to the end
  *
@@ -47,11 +47,10 @@ Mesos__TaskState sim_draw_outcome(const struct sim_script *s, struct rng *r);
 struct simulation {
     struct simulator simulator; /* for struct master_config */
     struct sim_script script;
-    uint32_t burst_limit;               /* tasks that an agent can start concurrently, more fail; 0: any number */
     struct label_script *label_scripts; /* the latest first */
 };
 
-/* With the default script, and no limit. */
+/* With the default script. */
 void simulation_init(struct simulation *s);
 void simulation_release(struct simulation *s);
 /* From now on, tasks with this label follow this script, unless they bring their own. Settings that it does not contain

@@ -170,21 +170,13 @@ static void test_suppress(void **state)
     rig_expect(&rig, "s0 Offers O1@S0 cpus:4 mem:1024 ports:[31000-31009]\n");
 }
 
-static void test_offer_timeout_and_rescind(void **state)
+static void test_rescind(void **state)
 {
     (void)state;
-    struct master_config c = rig_config(&rig);
-    c.offer_timeout_ms = 2000;
-    master_free(rig.m);
-    rig_open_config(&rig, &c);
     begin();
-    rig_run(&rig, 1960);
-    rig_expect(&rig, "s0 Rescind O0\n");
-    rig_run(&rig, 1000);
-    rig_expect(&rig, "s0 Offers O1@S0 cpus:4 mem:1024 ports:[31000-31009]\n");
     assert_int_equal(master_rescind(rig.m, "unknown", rig.now), 0);
     assert_int_equal(master_rescind(rig.m, NULL, rig.now), 1);
-    rig_expect(&rig, "s0 Rescind O1\n");
+    rig_expect(&rig, "s0 Rescind O0\n");
 }
 
 /* ---------------- who gets what ---------------- */
@@ -469,7 +461,7 @@ int main(void)
         T(test_refusal_of_less),
         T(test_revive_clears_refusals),
         T(test_suppress),
-        T(test_offer_timeout_and_rescind),
+        T(test_rescind),
         T(test_special_resources),
         T(test_task_texts),
         T(test_task_infos),

@@ -68,16 +68,18 @@ pid_t session_of_command(pid_t session)
     return pid ? pid : session;
 }
 
-void session_each_process(void (*fn)(const struct session_process *p, void *arg), void *arg)
+void memory_census_take(struct memory_census *c)
 {
     struct session_process p;
+    c->n = 0;
     DIR *proc = opendir("/proc");
     if (!proc) return;
     for (pid_t pid; (pid = next_pid(proc));) {
         if (!read_process(pid, &p)) continue;
         p.outer_session = outer_session(p.session);
         if (p.pid == p.session) p.runner_mark = process_marks_of_runner(pid);
-        fn(&p, arg);
+        ARRAY_GROW(c->processes, c->n + 1, c->cap);
+        c->processes[c->n++] = p;
     }
     closedir(proc);
 }

@@ -31,8 +31,12 @@ struct session_process {
     double user_secs, system_secs;
     uint64_t memory_bytes;
 };
-/* All processes of the machine, from /proc. */
-void session_each_process(void (*fn)(const struct session_process *p, void *arg), void *arg);
+/* All processes of the machine at one moment, so that the tasks share one pass through /proc. */
+struct memory_census {
+    struct session_process *processes; /* malloc'ed */
+    uint32_t n, cap;
+};
+void memory_census_take(struct memory_census *c);
 /* The session that a process of this one has started, as the scheduler's script does for the command. Without one, the
  * given session. */
 pid_t session_of_command(pid_t session);

@@ -81,19 +81,6 @@ bool launch_argument_too_long(const Mesos__CommandInfo *command, char *const *en
     return too_long;
 }
 
-static void add_process(const struct session_process *p, void *census)
-{
-    struct memory_census *c = census;
-    ARRAY_GROW(c->processes, c->n + 1, c->cap);
-    c->processes[c->n++] = *p;
-}
-
-void memory_census_take(struct memory_census *c)
-{
-    c->n = 0;
-    session_each_process(add_process, c);
-}
-
 uint64_t session_memory_bytes(const struct memory_census *c, int session)
 {
     assert(session > 1);

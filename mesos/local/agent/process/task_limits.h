@@ -3,6 +3,7 @@
 #define AURORA_MESOS_LOCAL_TASK_LIMITS_H
 
 #include "core/base/buf.h"
+#include "mesos/local/agent/process/guard.h"
 #include "mesos/local/master/master.h"
 
 /* Whether Linux would reject the argument in which the command executor passes a command and its whole environment,
@@ -19,12 +20,6 @@ struct task_limits {
 /* Those of the task's cgroup: its limits or else its request, and what its executor adds. */
 struct task_limits task_limits_of(const struct task *t, const Mesos__TaskInfo *info);
 
-/* All processes of the machine at one moment, so that the tasks share one pass through /proc. */
-struct memory_census {
-    struct session_process *processes; /* malloc'ed */
-    uint32_t n, cap;
-};
-void memory_census_take(struct memory_census *c);
 uint64_t session_memory_bytes(const struct memory_census *c, int session);
 /* Appends the message of the isolator cgroups/mem. */
 void memory_limit_text(uint64_t limit_bytes, uint64_t used_bytes, struct buf *message);

@@ -14,7 +14,7 @@ void run_note_health(bool healthy, bool kill, void *arg)
     run->checks.was_healthy |= healthy;
     run->checks.have_failed |= kill;
     stored_run_update(run);
-    if (run->task) run->config->on_health(run->task, healthy, kill, run->config->arg);
+    if (run->task) master_task_health(run->config->master, run->task, healthy, kill, run_now_ms(run));
 }
 
 void run_start_checks(struct run *run)

@@ -33,7 +33,7 @@ void run_report_lost_process(struct run *run)
     const char *message = run->told.shortage == SHORTAGE_OF_MACHINE ? MESSAGE_MACHINE_OUT_OF_MEMORY : NULL;
     run_complain_of_memory(run);
     stored_run_update(run);
-    if (run->task) run->config->on_memory_kill(run->task, message, run->config->arg);
+    if (run->task) master_task_memory_kill(run->config->master, run->task, message, run_now_ms(run));
 }
 
 static void on_poll(uv_timer_t *timer);

@@ -35,22 +35,23 @@ static void adopt(struct run *run, struct stored_task stored)
 }
 
 /* The message of its end, or NULL. A container that is not adopted is stopped as a leftover. */
-static const char *why_not_adopted(struct runner *r, struct master *m, struct stored_task stored)
+static const char *why_not_adopted(struct runner *r, struct stored_task stored)
 {
     const char *why = stored_run_why_gone(stored);
     if (why) return why;
-    if (!master_has_room_for(m, stored.launch)) return "The agent no longer has the resources of the task";
+    if (!master_has_room_for(r->config.master, stored.launch))
+        return "The agent no longer has the resources of the task";
     if (!engine_resume(&r->engine, stored.launch->place->docker_socket)) return "mesos-local no longer uses Docker";
     return NULL;
 }
 
-static void recover(struct runner *r, struct master *m, struct stored_task stored)
+static void recover(struct runner *r, struct stored_task stored)
 {
     const Mesos__Stored__Progress *progress = stored.progress;
-    const char *why_gone = progress->has_ended ? NULL : why_not_adopted(r, m, stored);
+    const char *why_gone = progress->has_ended ? NULL : why_not_adopted(r, stored);
     bool is_adopted = !progress->has_ended && !why_gone;
     struct run *run = run_new(r, stored.launch->info, RUN_RECOVERED);
-    run->task = master_recover_task(m, stored.launch, progress, is_adopted, run);
+    run->task = master_recover_task(r->config.master, stored.launch, progress, is_adopted, run);
     if (!run->task) task_store_remove(r->work_dir, run->info->task_id->value);
     run->checks.have_failed = progress->failed_checks;
 
@@ -69,13 +70,13 @@ static void recover(struct runner *r, struct master *m, struct stored_task store
     run_start_soon(run);
 }
 
-void runner_start(struct runner *r, struct master *m)
+void runner_start(struct runner *r)
 {
     struct arena a = { 0 };
     size_t n = 0;
     const struct stored_task *tasks = r->config.is_server ? task_store_read(r->work_dir, &a, &n) : NULL;
     r->engine.is_adopting = true;
-    for (size_t i = 0; i < n; i++) recover(r, m, tasks[i]);
+    for (size_t i = 0; i < n; i++) recover(r, tasks[i]);
     r->engine.is_adopting = false;
     if (r->config.is_server) port_files_keep(&r->engine.adopted);
     task_cgroups_sweep(r);

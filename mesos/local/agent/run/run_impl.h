@@ -85,6 +85,7 @@ void run_report_lost_process(struct run *run);
 
 /* ---------------- status.c ---------------- */
 
+int64_t run_now_ms(const struct run *run); /* on the master's clock */
 void run_report(struct run *run, Mesos__TaskState state, int reason, const char *message);
 /* Reports TASK_STARTING, unless that has been done. */
 void run_say_starting(struct run *run);

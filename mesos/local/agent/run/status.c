@@ -9,10 +9,15 @@
 
 #include <stdlib.h>
 
+int64_t run_now_ms(const struct run *run)
+{
+    return run->config->clock_base_ms + (int64_t)uv_now(run->config->loop);
+}
+
 void run_report(struct run *run, Mesos__TaskState state, int reason, const char *message)
 {
     run->reported = state;
-    if (run->task) run->config->on_event(run->task, state, reason, message, run->config->arg);
+    if (run->task) master_task_event(run->config->master, run->task, state, reason, message, run_now_ms(run));
 }
 
 void run_say_starting(struct run *run)
