@@ -132,20 +132,13 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type == EV_LEADING && store_has_fixed_ports(s->store)) request_sweep(s);
 }
 
-static void init(struct sched *s)
-{
-    s->misleading_names = xcalloc(1, sizeof(*s->misleading_names));
-}
-
 static void release(struct sched *s)
 {
-    sched_timer_cancel(s, &s->misleading_names->timer);
     arena_release(&s->misleading_names->arena);
-    free(s->misleading_names);
 }
 
 const struct sched_feature misleading_names_feature = {
-    .init = init,
+    .state = FEATURE_STATE(misleading_names),
     .release = release,
     .on_event = on_event,
     .on_task_changed = on_task_changed,

@@ -112,20 +112,13 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
         sched_timer_set(s, &all->timer, TIMER_NEEDS_NOTHING, SWEEP_DELAY_MS, sweep_jobs);
 }
 
-static void init(struct sched *s)
-{
-    s->shared_users = xcalloc(1, sizeof(*s->shared_users));
-}
-
 static void release(struct sched *s)
 {
-    sched_timer_cancel(s, &s->shared_users->timer);
     arena_release(&s->shared_users->arena);
-    free(s->shared_users);
 }
 
 const struct sched_feature shared_users_feature = {
-    .init = init,
+    .state = FEATURE_STATE(shared_users),
     .release = release,
     .on_job_changed = on_job_changed,
     .accepts_config = accepts_config,

@@ -324,23 +324,21 @@ void certificates_configure(struct sched *s, struct str acme_directory, const st
 
 static void init(struct sched *s)
 {
-    s->certificates = xcalloc(1, sizeof(*s->certificates));
     s->certificates->next_sweep_ms = INT64_MAX;
 }
 
 static void release(struct sched *s)
 {
     struct route_certificates *all = s->certificates;
-    sched_timer_cancel(s, &all->timer);
     for (int i = 0; i < LIMIT_CERTIFICATE_ORDERS; i++) free(all->orders[i]);
     certificate_problems_release(all);
     certificate_arrivals_release(all);
     buf_release(&all->after);
     arena_release(&all->settings);
-    free(all);
 }
 
 const struct sched_feature certificates_feature = {
+    .state = FEATURE_STATE(certificates),
     .init = init,
     .release = release,
     .on_event = on_event,

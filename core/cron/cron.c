@@ -212,7 +212,6 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 
 static void init(struct sched *s)
 {
-    s->cron = xcalloc(1, sizeof(*s->cron));
     for (int i = 0; i < CRON_COUNTERS; i++) s->cron->counters[i] = stats_int(s->stats, counter_names[i]);
     show_state(s, 0);
     /* A run must leave a trace for as long as a new leader may look for it. */
@@ -224,12 +223,11 @@ static void release(struct sched *s)
 {
     while (s->cron->jobs.first) cron_job_remove(s, container_of(s->cron->jobs.first, struct cron_job, by_text));
     timers_release(&s->cron->times);
-    sched_timer_cancel(s, &s->cron->tick);
     arena_release(&s->cron->zone_arena);
-    free(s->cron);
 }
 
 const struct sched_feature cron_feature = {
+    .state = FEATURE_STATE(cron),
     .init = init,
     .release = release,
     .on_task_changed = on_task_changed,

@@ -244,22 +244,15 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (s->edges->contacts.first || token_next(s->store, NULL)) review_now(s);
 }
 
-static void init(struct sched *s)
-{
-    s->edges = xcalloc(1, sizeof(*s->edges));
-}
-
 static void release(struct sched *s)
 {
     while (s->edges->contacts.first) free_contact(s, (struct contact *)s->edges->contacts.first);
     departures_release(s);
     unreachable_ports_release(s);
-    sched_timer_cancel(s, &s->edges->review);
-    free(s->edges);
 }
 
 const struct sched_feature edges_feature = {
-    .init = init,
+    .state = FEATURE_STATE(edges),
     .release = release,
     .on_event = on_event,
     .on_task_changed = departures_note_change,

@@ -14,10 +14,6 @@ struct announcement {
     char host[];
 };
 
-struct maintenance_calendar {
-    struct map hosts; /* least recently announced first */
-};
-
 static void forget_host(struct map *hosts, struct map_link *entry)
 {
     map_remove(hosts, entry);
@@ -32,7 +28,7 @@ static void expire_before(struct map *hosts, int64_t mono_ms)
 /* A negative start means that the host has no maintenance. */
 static void note_host(struct sched *s, struct str host, int64_t start_ms)
 {
-    struct map *hosts = &s->maintenance_calendar->hosts;
+    struct map *hosts = &s->maintenance_calendar;
     struct map_link *known = hosts->first ? map_find(hosts, host) : NULL;
     if (known) forget_host(hosts, known);
     if (start_ms < 0 || !host.p) return;
@@ -51,7 +47,7 @@ void calendar_note_offer(struct sched *s, const struct offer *o)
 
 struct api_scheduled_maintenance *calendar_list(struct sched *s, uint32_t *ret_n, struct arena *a)
 {
-    struct map *hosts = &s->maintenance_calendar->hosts;
+    struct map *hosts = &s->maintenance_calendar;
     expire_before(hosts, s->mono_ms - ANNOUNCEMENT_VALID_MS);
 
     *ret_n = map_count(hosts);
@@ -66,20 +62,14 @@ struct api_scheduled_maintenance *calendar_list(struct sched *s, uint32_t *ret_n
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     if (ev->type != EV_INVERSE_OFFERS) return;
-    expire_before(&s->maintenance_calendar->hosts, s->mono_ms - ANNOUNCEMENT_VALID_MS);
+    expire_before(&s->maintenance_calendar, s->mono_ms - ANNOUNCEMENT_VALID_MS);
     for (uint32_t i = 0; i < ev->inverse_offers.n; i++)
         note_host(s, ev->inverse_offers.v[i].hostname, ev->inverse_offers.v[i].unavailable_from_ms);
 }
 
-static void init(struct sched *s)
-{
-    s->maintenance_calendar = xcalloc(1, sizeof(*s->maintenance_calendar));
-}
-
 static void release(struct sched *s)
 {
-    expire_before(&s->maintenance_calendar->hosts, INT64_MAX);
-    free(s->maintenance_calendar);
+    expire_before(&s->maintenance_calendar, INT64_MAX);
 }
 
-const struct sched_feature maintenance_calendar_feature = { .init = init, .release = release, .on_event = on_event };
+const struct sched_feature maintenance_calendar_feature = { .release = release, .on_event = on_event };

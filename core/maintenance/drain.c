@@ -428,7 +428,6 @@ static void on_operation(struct sched *s, struct str name)
 static void init(struct sched *s)
 {
     assert(s->config.host_maintenance_polling_interval > 0);
-    s->maintenance = xcalloc(1, sizeof(*s->maintenance));
     s->maintenance->missing_request = stats_int(s->stats, "missing_maintenance_request");
     operations_set_listener(s, on_operation);
 }
@@ -436,8 +435,6 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     while (s->maintenance->hosts.first) forget_host(s, (struct draining_host *)s->maintenance->hosts.first);
-    sched_timer_cancel(s, &s->maintenance->work);
-    free(s->maintenance);
 }
 
 static bool drain_again(const struct api_host_attributes *h, void *arg)
@@ -480,6 +477,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 }
 
 const struct sched_feature maintenance_feature = {
+    .state = FEATURE_STATE(maintenance),
     .init = init,
     .release = release,
     .on_event = on_event,

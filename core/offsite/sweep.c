@@ -375,18 +375,13 @@ void offsite_set_traits(struct sched *s, struct offsite_traits traits)
 
 static void init(struct sched *s)
 {
-    s->offsite = xcalloc(1, sizeof(*s->offsite));
     s->offsite->next_sweep_ms = NEVER;
 }
 
 static void release(struct sched *s)
 {
     struct offsite *all = s->offsite;
-    sched_timer_cancel(s, &all->timer);
-    for (int i = 0; i < LANES; i++) {
-        sched_timer_cancel(s, &all->lanes[i].deadline);
-        arena_release(&all->lanes[i].arena);
-    }
+    for (int i = 0; i < LANES; i++) arena_release(&all->lanes[i].arena);
     for (uint32_t i = 0; i < all->n_listings; i++) arena_release(&all->listings[i].arena);
     arena_release(&all->deletion.arena);
     offsite_release_problems(all);
@@ -396,10 +391,10 @@ static void release(struct sched *s)
     buf_release(&all->to_rehearse.key);
     buf_release(&all->to_retain.key);
     buf_release(&all->to_verify.key);
-    free(all);
 }
 
 const struct sched_feature offsite_feature = {
+    .state = FEATURE_STATE(offsite),
     .init = init,
     .release = release,
     .on_event = on_event,

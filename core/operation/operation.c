@@ -217,20 +217,14 @@ static void on_step_end(struct sched *s)
     s->operations->n_ticks = 0;
 }
 
-static void init(struct sched *s)
-{
-    s->operations = xcalloc(1, sizeof(*s->operations));
-}
-
 static void release(struct sched *s)
 {
     s->operations->locks.on_long_wait = NULL;
     while (s->operations->active) free_operation(s, &s->operations->active, s->operations->active);
     while (s->operations->ended) free_operation(s, &s->operations->ended, s->operations->ended);
     locks_release(s);
-    free(s->operations);
 }
 
 const struct sched_feature operation_feature = {
-    .init = init, .release = release, .on_event = on_event, .on_step_end = on_step_end
+    .state = FEATURE_STATE(operations), .release = release, .on_event = on_event, .on_step_end = on_step_end
 };

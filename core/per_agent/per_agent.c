@@ -521,7 +521,6 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 
 static void init(struct sched *s)
 {
-    s->per_agent = xcalloc(1, sizeof(*s->per_agent));
     roster_set_listener(s, visit_soon);
 }
 
@@ -531,15 +530,12 @@ static void release(struct sched *s)
     while (p->jobs.first) drop_follower(p, (struct follower *)p->jobs.first);
     while (p->due.first) dequeue_first(&p->due);
     while (p->later.first) dequeue_first(&p->later);
-    sched_timer_cancel(s, &p->work);
-    sched_timer_cancel(s, &p->retry);
-    sched_timer_cancel(s, &p->scan);
     buf_release(&p->host);
     buf_release(&p->scanned);
-    free(p);
 }
 
 const struct sched_feature per_agent_feature = {
+    .state = FEATURE_STATE(per_agent),
     .init = init,
     .release = release,
     .on_event = on_event,

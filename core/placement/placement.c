@@ -39,7 +39,7 @@ static void init(struct sched *s)
 {
     assert(s->config.max_tasks_per_schedule_attempt > 0);
     assert(s->config.max_schedule_attempts_per_sec > 0);
-    struct placement *p = s->placement = xcalloc(1, sizeof(*p));
+    struct placement *p = s->placement;
     count_init(&p->count, s->stats);
     cache_stats_init(&p->holds.preemptions, s->stats, "reservation");
     cache_stats_init(&p->holds.affinities, s->stats, "update_affinity");
@@ -65,8 +65,6 @@ static void release(struct sched *s)
     turns_release(s);
     victim_index_release(&s->placement->victim_index);
     job_hosts_release(s);
-    sched_timer_cancel(s, &s->placement->revive.timer);
-    free(s->placement);
 }
 
 void placement_set_agent_lacks(struct sched *s, agent_lacks_fn lacks, void *arg)
@@ -168,6 +166,7 @@ static void on_step_end(struct sched *s)
 
 const struct sched_feature placement_feature = {
     .replayed_states = ST(PENDING) | ST(THROTTLED) | TASKS_STOPPING | ST(PARTITIONED),
+    .state = FEATURE_STATE(placement),
     .init = init,
     .release = release,
     .on_event = on_event,

@@ -164,20 +164,17 @@ void usage_stats_role_changed(struct sched *s, struct str role)
 
 static void init(struct sched *s)
 {
-    s->usage_stats = xcalloc(1, sizeof(*s->usage_stats));
     create_stats(s, s->usage_stats->total, NULL);
 }
 
 static void release(struct sched *s)
 {
-    sched_timer_cancel(s, &s->usage_stats->next_step);
     for (struct map_link *l = s->usage_stats->roles.first, *next; l; l = next) {
         next = l->next;
         free(container_of(l, struct role_stats, by_name));
     }
     table_release(&s->usage_stats->roles.table);
     table_release(&s->usage_stats->by_stat);
-    free(s->usage_stats);
 }
 
 static bool role_found(const struct role *r, void *arg)
@@ -232,7 +229,8 @@ static void on_step_end(struct sched *s)
     if (u->unregistered) sched_timer_set(s, &u->next_step, TIMER_NEEDS_NOTHING, 1, on_next_step);
 }
 
-const struct sched_feature usage_stats_feature = { .init = init,
+const struct sched_feature usage_stats_feature = { .state = FEATURE_STATE(usage_stats),
+                                                   .init = init,
                                                    .release = release,
                                                    .on_event = on_event,
                                                    .on_task_changed = on_task_changed,

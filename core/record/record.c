@@ -177,20 +177,13 @@ void record_remove_job(struct sched *s, const struct api_job_key *job)
 
 /* ---------------- the feature ---------------- */
 
-static void init(struct sched *s)
-{
-    s->records = xcalloc(1, sizeof(*s->records));
-}
-
 static void release(struct sched *s)
 {
-    sched_timer_cancel(s, &s->records->timer);
     arena_release(&s->records->arena);
-    free(s->records);
 }
 
 const struct sched_feature record_feature = {
-    .init = init,
+    .state = FEATURE_STATE(records),
     .release = release,
     .on_event = sweep_on_event,
     .on_task_changed = runs_on_task_changed,

@@ -732,18 +732,12 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
 
 static void init(struct sched *s)
 {
-    s->releases = xcalloc(1, sizeof(*s->releases));
     s->operations->locks.on_long_wait = report_wait_for_lock;
 }
 
-static void release(struct sched *s)
-{
-    free(s->releases);
-}
-
 const struct sched_feature release_feature = {
+    .state = FEATURE_STATE(releases),
     .init = init,
-    .release = release,
     .on_event = on_event,
     .on_job_changed = on_job_changed,
     .on_step_end = return_turn,

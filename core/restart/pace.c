@@ -587,16 +587,15 @@ static void end_for_recovery(struct sched *s, const struct api_job_key *job)
 static void init(struct sched *s)
 {
     gate_set_restart_ender(s, end_for_recovery);
-    s->restarts = xcalloc(1, sizeof(*s->restarts));
 }
 
 static void release(struct sched *s)
 {
     while (s->restarts->pacers.first) drop_pacer(s, (struct pacer *)s->restarts->pacers.first);
-    free(s->restarts);
 }
 
 const struct sched_feature restart_feature = {
+    .state = FEATURE_STATE(restarts),
     .init = init,
     .release = release,
     .on_event = on_event,

@@ -22,10 +22,6 @@ struct ailing_job {
     struct arena arena;
 };
 
-struct ailing_jobs {
-    struct map all;
-};
-
 static int32_t restart_after_ms(const struct task *t)
 {
     return option_positive(task_option(t->config->api, OPTION_RESTART_AFTER));
@@ -88,7 +84,7 @@ static void restart_next(struct sched *s, const struct job *j)
 static void forget_job(struct sched *s, struct ailing_job *a)
 {
     sched_timer_cancel(s, &a->timer);
-    map_remove(&s->ailing_jobs->all, &a->by_text);
+    map_remove(&s->ailing_jobs, &a->by_text);
     arena_release(&a->arena);
     free(a);
 }
@@ -117,11 +113,11 @@ static void on_look(struct sched *s, struct sched_timer *timer)
 static void watch_job(struct sched *s, const struct api_job_key *key)
 {
     const struct job *j = store_job(s->store, key);
-    if (!j || !j->n_unhealthy || map_find(&s->ailing_jobs->all, j->text)) return;
+    if (!j || !j->n_unhealthy || map_find(&s->ailing_jobs, j->text)) return;
 
     struct ailing_job *a = xcalloc(1, sizeof(*a));
     a->key = thrift_clone(&api_job_key_desc, key, &a->arena);
-    map_add(&s->ailing_jobs->all, &a->by_text, arena_str(&a->arena, j->text));
+    map_add(&s->ailing_jobs, &a->by_text, arena_str(&a->arena, j->text));
     sched_timer_set(s, &a->timer, TIMER_NEEDS_FRAMEWORK, LOOK_MS, on_look);
 }
 
@@ -130,20 +126,13 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (is_ailing(c->task)) watch_job(s, task_job(c->task));
 }
 
-static void init(struct sched *s)
-{
-    s->ailing_jobs = xcalloc(1, sizeof(*s->ailing_jobs));
-}
-
 static void release(struct sched *s)
 {
-    while (s->ailing_jobs->all.first) forget_job(s, (struct ailing_job *)s->ailing_jobs->all.first);
-    free(s->ailing_jobs);
+    while (s->ailing_jobs.first) forget_job(s, (struct ailing_job *)s->ailing_jobs.first);
 }
 
 const struct sched_feature unhealthy_feature = {
     .hears_rewrites = true,
-    .init = init,
     .release = release,
     .on_task_changed = on_task_changed,
     .on_job_changed = watch_job,

@@ -286,11 +286,6 @@ void routes_certificates_changed(struct sched *s)
     sched_timer_set(s, &s->routes->timer, TIMER_NEEDS_NOTHING, 0, work);
 }
 
-static void init(struct sched *s)
-{
-    s->routes = xcalloc(1, sizeof(*s->routes));
-}
-
 static void release(struct sched *s)
 {
     struct routes *all = s->routes;
@@ -299,15 +294,13 @@ static void release(struct sched *s)
         free_job(all, (struct routed_job *)l);
     }
     while (all->edges.first) reach_forget_edge(s, all->edges.first->key);
-    sched_timer_cancel(s, &all->timer);
     buf_release(&all->last_host);
     buf_release(&all->last_tidied);
     buf_release(&all->admitted);
-    free(all);
 }
 
 const struct sched_feature routes_feature = {
-    .init = init,
+    .state = FEATURE_STATE(routes),
     .release = release,
     .on_task_changed = on_task_changed,
     .on_job_changed = on_job_changed,

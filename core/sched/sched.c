@@ -13,6 +13,11 @@
 
 /* ---------------- life ---------------- */
 
+static void **state_of(struct sched *s, const struct sched_feature *feature)
+{
+    return (void **)((char *)s + feature->state.pointer_at);
+}
+
 struct sched *sched_new(const struct sched_config *c, struct stats *stats)
 {
     assert(stats);
@@ -22,8 +27,10 @@ struct sched *sched_new(const struct sched_config *c, struct stats *stats)
     s->store = store_new();
     s->rng.state = c->seed;
     sched_counters_init(s);
-    for (const struct sched_feature *const *m = sched_features; *m; m++)
+    for (const struct sched_feature *const *m = sched_features; *m; m++) {
+        if ((*m)->state.size) *state_of(s, *m) = xcalloc(1, (*m)->state.size);
         if ((*m)->init) (*m)->init(s);
+    }
     return s;
 }
 
@@ -35,19 +42,28 @@ void sched_set_tiers(struct sched *s, const struct sched_config *from)
     s->config.default_tier = from->default_tier;
 }
 
+static void cancel_timers(struct sched *s)
+{
+    for (int needs = 0; needs < TIMER_NEEDS; needs++) {
+        struct timers *ts = &s->timers[needs];
+        while (ts->n) timers_cancel(ts, timers_first(ts));
+        timers_release(ts);
+    }
+}
+
 void sched_free(struct sched *s)
 {
     if (!s) return;
     assert(!s->step.update);
     long_commands_release(s);
-    for (const struct sched_feature *const *m = sched_features; *m; m++)
+    cancel_timers(s);
+    for (const struct sched_feature *const *m = sched_features; *m; m++) {
         if ((*m)->release) (*m)->release(s);
-
-    /* A timer that is still set lies in memory that its feature has freed. */
-    for (int needs = 0; needs < TIMER_NEEDS; needs++) {
-        assert(!s->timers[needs].n);
-        timers_release(&s->timers[needs]);
+        cancel_timers(s); /* those that it has set, also of other features */
     }
+    for (const struct sched_feature *const *m = sched_features; *m; m++)
+        if ((*m)->state.size) free(*state_of(s, *m));
+
     free(s->changes.v);
     arena_release(&s->step.scratch); /* features may have used it before the first step */
     store_free(s->store);

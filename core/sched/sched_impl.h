@@ -43,8 +43,13 @@ struct sched_feature {
      * has gone through all of them. */
     uint32_t replayed_states;
     bool hears_rewrites; /* on_task_changed() is also called for them, with from = the task's state */
+    /* FEATURE_STATE(). The engine allocates it zeroed before init(), and frees it after all features are released. */
+    struct feature_state {
+        size_t pointer_at, size;
+    } state;
+
     void (*init)(struct sched *s);
-    /* Must free everything, also in the middle of its work. */
+    /* Must free what the state points to, also in the middle of its work. All timers have been cancelled. */
     void (*release)(struct sched *s);
     /* Every event but EV_TIMER, after the engine has handled it. */
     void (*on_event)(struct sched *s, const struct sched_event *ev);
@@ -58,6 +63,12 @@ struct sched_feature {
     /* All changes of the step have been announced: the last chance to add effects. Must not change tasks. */
     void (*on_step_end)(struct sched *s);
 };
+/* `member` is the feature's pointer in struct sched. */
+#define FEATURE_STATE(member)                                                                                          \
+    {                                                                                                                  \
+        offsetof(struct sched, member), sizeof(*((struct sched *)NULL)->member)                                        \
+    }
+
 extern const struct sched_feature *const sched_features[]; /* ends with NULL */
 extern const struct sched_feature task_timers_feature, history_feature, task_stats_feature, brake_feature,
     downloads_feature;
@@ -146,7 +157,7 @@ struct sched {
     /* The state of each feature; only the feature knows what is inside. */
     struct task_timer *task_timers; /* those that are set */
     struct stray *strays;
-    struct members *members;
+    struct map members;       /* core/tasks/group_status.h */
     struct map failing_tasks; /* core/tasks/failed_checks.h */
     struct downloads *downloads;
     struct placement *placement;
@@ -164,8 +175,8 @@ struct sched {
     struct updates *updates;
     struct update_history *update_history;
     struct restarts *restarts;
-    struct handovers *handovers;
-    struct ailing_jobs *ailing_jobs;
+    struct map handovers;
+    struct map ailing_jobs;
     struct roster *roster;
     struct absent_hosts *absent_hosts;
     struct per_agent *per_agent;
@@ -173,8 +184,8 @@ struct sched {
     struct preemption *preemption;
     struct black_holes *black_holes;
     struct brake *brake;
-    struct full_disks *full_disks;
-    struct memory_kills *memory_kills;
+    struct map full_disks; /* by host; only stored ones, which bounds it */
+    struct map memory_kills;
     struct records *records;
     struct routes *routes;
     struct edges *edges;
@@ -194,7 +205,7 @@ struct sched {
     struct problems *problems;
     struct agent_problems *agent_problems;
     struct time_limits *time_limits;
-    struct maintenance_calendar *maintenance_calendar;
+    struct map maintenance_calendar; /* least recently announced first */
 };
 
 /* Truncated binary back-off: the first delay is in [initial, 2 initial], each later one 1 to 2 times the last. */

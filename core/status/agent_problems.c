@@ -345,11 +345,6 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     }
 }
 
-static void init(struct sched *s)
-{
-    s->agent_problems = xcalloc(1, sizeof(*s->agent_problems));
-}
-
 static void release(struct sched *s)
 {
     struct agent_problems *all = s->agent_problems;
@@ -357,13 +352,11 @@ static void release(struct sched *s)
         next = l->next;
         free_failed_launches(s, (struct failed_launches *)l);
     }
-    sched_timer_cancel(s, &all->timer);
     buf_release(&all->last_host);
-    free(all);
 }
 
 const struct sched_feature agent_problems_feature = {
-    .init = init,
+    .state = FEATURE_STATE(agent_problems),
     .release = release,
     .on_event = on_event,
     .on_task_changed = on_task_changed,

@@ -212,7 +212,7 @@ static int64_t count_jobs_in_state(void *arg)
 
 static void init(struct sched *s)
 {
-    struct verdicts *all = s->verdicts = xcalloc(1, sizeof(*s->verdicts));
+    struct verdicts *all = s->verdicts;
     all->n_need_attention = stats_int(s->stats, "jobs_need_attention");
     for (int state = 0; state < JOB_STATES; state++) {
         all->gauges[state] = (struct state_gauge){ s, (enum api_job_state)state };
@@ -226,12 +226,10 @@ static void release(struct sched *s)
     struct verdicts *all = s->verdicts;
     while (all->jobs.first) unwatch_job(all, (struct watched_job *)all->jobs.first);
     timers_release(&all->times);
-    sched_timer_cancel(s, &all->tick);
-    sched_timer_cancel(s, &all->first_round);
-    free(all);
 }
 
 const struct sched_feature verdict_feature = {
+    .state = FEATURE_STATE(verdicts),
     .init = init,
     .release = release,
     .on_event = on_event,

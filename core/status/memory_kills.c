@@ -21,13 +21,9 @@ struct job_kills {
     char job[];
 };
 
-struct memory_kills {
-    struct map jobs;
-};
-
 static struct job_kills *kills_of(const struct sched *s, struct str job_text)
 {
-    return (struct job_kills *)map_find(&s->memory_kills->jobs, job_text);
+    return (struct job_kills *)map_find(&s->memory_kills, job_text);
 }
 
 uint32_t memory_kills_of_job(const struct sched *s, struct str job_text)
@@ -39,7 +35,7 @@ uint32_t memory_kills_of_job(const struct sched *s, struct str job_text)
 static void free_kills(struct sched *s, struct job_kills *k)
 {
     sched_timer_cancel(s, &k->expiry);
-    map_remove(&s->memory_kills->jobs, &k->by_job);
+    map_remove(&s->memory_kills, &k->by_job);
     buf_release(&k->sidecar);
     free(k);
 }
@@ -80,7 +76,7 @@ static void note_kill(struct sched *s, const struct status_update *u)
     if (k && memcmp(k->last_uuid, u->uuid, sizeof(u->uuid)) == 0) return;
     if (!k) {
         k = xcalloc(1, sizeof(*k) + job.n + 1);
-        map_add(&s->memory_kills->jobs, &k->by_job, (struct str){ memcpy(k->job, job.p, job.n), job.n });
+        map_add(&s->memory_kills, &k->by_job, (struct str){ memcpy(k->job, job.p, job.n), job.n });
     }
     k->n++;
     memcpy(k->last_uuid, u->uuid, sizeof(u->uuid));
@@ -116,22 +112,15 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (has_more || is_stopped) problem_end(s, PROBLEM_JOB_OUT_OF_MEMORY, j->text);
 }
 
-static void init(struct sched *s)
-{
-    s->memory_kills = xcalloc(1, sizeof(*s->memory_kills));
-}
-
 static void release(struct sched *s)
 {
-    for (struct map_link *l = s->memory_kills->jobs.first, *next; l; l = next) {
+    for (struct map_link *l = s->memory_kills.first, *next; l; l = next) {
         next = l->next;
         free_kills(s, (struct job_kills *)l);
     }
-    free(s->memory_kills);
 }
 
 const struct sched_feature memory_kills_feature = {
-    .init = init,
     .release = release,
     .on_event = on_event,
     .on_task_changed = on_task_changed,

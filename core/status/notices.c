@@ -166,7 +166,6 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 
 static void init(struct sched *s)
 {
-    s->notices = xcalloc(1, sizeof(*s->notices));
     stats_gauge(s->stats, "cluster_notices", count_notices, s);
 }
 
@@ -174,11 +173,14 @@ static void release(struct sched *s)
 {
     struct notices *n = s->notices;
     secrets_cancel(s, &n->request);
-    sched_timer_cancel(s, &n->timer);
     arena_release(&n->arena);
     arena_release(&n->named_job_arena);
     buf_release(&n->lost_secrets);
-    free(n);
 }
 
-const struct sched_feature notices_feature = { .init = init, .release = release, .on_event = on_event };
+const struct sched_feature notices_feature = {
+    .state = FEATURE_STATE(notices),
+    .init = init,
+    .release = release,
+    .on_event = on_event,
+};

@@ -239,7 +239,7 @@ void problems_note_examined(struct sched *s, enum problem_subject subject)
 
 static void init(struct sched *s)
 {
-    struct problems *all = s->problems = xcalloc(1, sizeof(*s->problems));
+    struct problems *all = s->problems;
     all->is_examined[SUBJECT_CLUSTER] = all->is_examined[SUBJECT_SCHEDULER] = true; /* they need no walk */
     for (int kind = 0; kind < PROBLEM_KINDS; kind++) {
         struct str name = arena_strf(&s->step.scratch, "problems_%s", problem_kinds[kind].name);
@@ -251,7 +251,6 @@ static void release(struct sched *s)
 {
     struct problems *all = s->problems;
     while (all->entries.first) free_entry(all, (struct entry *)all->entries.first);
-    free(all);
 }
 
-const struct sched_feature problems_feature = { .init = init, .release = release };
+const struct sched_feature problems_feature = { .state = FEATURE_STATE(problems), .init = init, .release = release };

@@ -143,22 +143,15 @@ static void on_step_end(struct sched *s)
     w->n_stored = n_stored;
 }
 
-static void init(struct sched *s)
-{
-    s->secret_watch = xcalloc(1, sizeof(*s->secret_watch));
-}
-
 static void release(struct sched *s)
 {
     struct secret_watch *w = s->secret_watch;
     secrets_cancel(s, &w->request);
-    sched_timer_cancel(s, &w->pause);
     while (w->users.first) remove_user(w, (struct secret_user *)w->users.first);
-    free(w);
 }
 
 const struct sched_feature secret_watch_feature = {
-    .init = init,
+    .state = FEATURE_STATE(secret_watch),
     .release = release,
     .on_task_changed = on_task_changed,
     .on_step_end = on_step_end,

@@ -266,17 +266,15 @@ void brake_look(const struct sched *s, struct brake_state *ret)
 
 static void init(struct sched *s)
 {
-    struct brake *b = s->brake = xcalloc(1, sizeof(*s->brake));
+    struct brake *b = s->brake;
     b->n_waiting = stats_int(s->stats, "mass_failure_tasks_waiting");
     b->n_times = stats_int(s->stats, "mass_failure_brakes");
 }
 
 static void release(struct sched *s)
 {
-    sched_timer_cancel(s, &s->brake->ask);
     while (s->brake->waiting) remove_waiting(s->brake, s->brake->waiting);
     forget_agents(s->brake);
-    free(s->brake);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -290,6 +288,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 }
 
 const struct sched_feature brake_feature = {
+    .state = FEATURE_STATE(brake),
     .init = init,
     .release = release,
     .on_event = on_event,

@@ -150,17 +150,15 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (is_launched_now && task_downloads_secrets(t)) download_open(s, t->id);
 }
 
-static void init(struct sched *s)
-{
-    s->downloads = xcalloc(1, sizeof(*s->downloads));
-}
-
 static void release(struct sched *s)
 {
     while (s->downloads->open.first) (void)download_of_secrets_take(s, s->downloads->open.first->key);
     forget_hosts(s->downloads, INT64_MAX);
     free(s->downloads->certificate);
-    free(s->downloads);
 }
 
-const struct sched_feature downloads_feature = { .init = init, .release = release, .on_task_changed = on_task_changed };
+const struct sched_feature downloads_feature = {
+    .state = FEATURE_STATE(downloads),
+    .release = release,
+    .on_task_changed = on_task_changed,
+};

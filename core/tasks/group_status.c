@@ -53,15 +53,11 @@ struct instance {
     const struct member *silent; /* the instance was killed because this one's check never reported */
 };
 
-struct members {
-    struct map instances;
-};
-
 /* ---------------- the record ---------------- */
 
 static struct instance *find(const struct sched *s, struct str task_id)
 {
-    return (struct instance *)map_find(&s->members->instances, task_id);
+    return (struct instance *)map_find(&s->members, task_id);
 }
 
 static struct member member_new(struct str task_id, struct str sidecar, const struct api_health_check *h,
@@ -100,14 +96,14 @@ static struct instance *instance_new(struct sched *s, const struct task *t)
     if (t->status == API_SCHEDULE_STATUS_STARTING && launch_fetches(plan) && !task_command_runs(t))
         in->members[0].state = MEMBER_STARTING;
 
-    map_add(&s->members->instances, &in->by_id, in->members[0].id);
+    map_add(&s->members, &in->by_id, in->members[0].id);
     return in;
 }
 
 static void instance_free(struct sched *s, struct instance *in)
 {
     sched_timer_cancel(s, &in->follow_up);
-    map_remove(&s->members->instances, &in->by_id);
+    map_remove(&s->members, &in->by_id);
     arena_release(&in->arena);
     free(in);
 }
@@ -494,15 +490,9 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (in) close_instance(s, in, c->task);
 }
 
-static void init(struct sched *s)
-{
-    s->members = xcalloc(1, sizeof(*s->members));
-}
-
 static void release(struct sched *s)
 {
-    while (s->members->instances.first) instance_free(s, (struct instance *)s->members->instances.first);
-    free(s->members);
+    while (s->members.first) instance_free(s, (struct instance *)s->members.first);
 }
 
-const struct sched_feature members_feature = { .init = init, .release = release, .on_task_changed = on_task_changed };
+const struct sched_feature members_feature = { .release = release, .on_task_changed = on_task_changed };

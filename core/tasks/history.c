@@ -36,11 +36,6 @@ struct history {
     struct table tasks; /* by id */
 };
 
-static void history_init(struct sched *s)
-{
-    s->history = xcalloc(1, sizeof(*s->history));
-}
-
 /* Frees the job's entry with its last task. */
 static void forget(struct sched *s, struct ended_task *e)
 {
@@ -67,7 +62,6 @@ static void history_release(struct sched *s)
 {
     while (s->history->jobs.first) forget(s, container_of(s->history->jobs.first, struct job_history, by_text)->head);
     table_release(&s->history->tasks);
-    free(s->history);
 }
 
 static void delete_task(struct sched *s, struct ended_task *e)
@@ -177,7 +171,7 @@ int64_t history_kept_since_ms(struct sched *s, const struct api_job_key *key)
 
 const struct sched_feature history_feature = {
     .replayed_states = TASKS_TERMINAL,
-    .init = history_init,
+    .state = FEATURE_STATE(history),
     .release = history_release,
     .on_task_changed = history_on_task_changed,
 };

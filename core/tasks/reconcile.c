@@ -199,7 +199,6 @@ static void init(struct sched *s)
 {
     assert(s->config.reconciliation_explicit_batch_size > 0);
     assert(s->config.reconciliation_explicit_batch_size <= UINT32_MAX);
-    s->reconcile = xcalloc(1, sizeof(*s->reconcile));
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -226,14 +225,13 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 static void release(struct sched *s)
 {
     struct reconcile *r = s->reconcile;
-    sched_timer_cancel(s, &r->explicit_run);
-    sched_timer_cancel(s, &r->explicit_batch);
-    sched_timer_cancel(s, &r->implicit_run);
-    sched_timer_cancel(s, &r->implicit_now);
-    sched_timer_cancel(s, &r->launches.timer);
     store_walk_end(s->store, &r->walk);
     store_walk_end(s->store, &r->launches.walk);
-    free(r);
 }
 
-const struct sched_feature reconcile_feature = { .init = init, .release = release, .on_event = on_event };
+const struct sched_feature reconcile_feature = {
+    .state = FEATURE_STATE(reconcile),
+    .init = init,
+    .release = release,
+    .on_event = on_event,
+};

@@ -104,11 +104,6 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     search_batch(s, &s->time_limits->walk_timer);
 }
 
-static void init(struct sched *s)
-{
-    s->time_limits = xcalloc(1, sizeof(*s->time_limits));
-}
-
 static void release(struct sched *s)
 {
     struct time_limits *all = s->time_limits;
@@ -117,12 +112,10 @@ static void release(struct sched *s)
         forget_task(s, (struct limited_task *)l);
     }
     store_walk_end(s->store, &all->walk);
-    sched_timer_cancel(s, &all->walk_timer);
-    free(all);
 }
 
 const struct sched_feature time_limit_feature = {
-    .init = init,
+    .state = FEATURE_STATE(time_limits),
     .release = release,
     .on_event = on_event,
     .on_task_changed = on_task_changed,

@@ -294,21 +294,15 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     if (c && !is_current(c, store_job(s->store, key))) end_comparison(s, c);
 }
 
-static void init(struct sched *s)
-{
-    s->error_rates = xcalloc(1, sizeof(*s->error_rates));
-}
-
 static void release(struct sched *s)
 {
     struct error_rates *all = s->error_rates;
     while (all->tasks.first) forget_task(s, (struct serving_task *)all->tasks.first);
     while (all->comparisons.first) end_comparison(s, (struct comparison *)all->comparisons.first);
-    free(all);
 }
 
 const struct sched_feature error_rate_feature = {
-    .init = init,
+    .state = FEATURE_STATE(error_rates),
     .release = release,
     .on_task_changed = on_task_changed,
     .on_job_changed = on_job_changed,

@@ -193,7 +193,6 @@ struct tally traffic_failing(const struct sched *s, struct str job, bool is_list
 
 static void init(struct sched *s)
 {
-    s->traffic = xcalloc(1, sizeof(*s->traffic));
     s->traffic->requests = stats_int(s->stats, "edge_requests");
     s->traffic->errors = stats_int(s->stats, "edge_request_errors");
 }
@@ -201,7 +200,6 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     while (s->traffic->jobs.first) forget_job(s, (struct job_traffic *)s->traffic->jobs.first);
-    free(s->traffic);
 }
 
-const struct sched_feature traffic_feature = { .init = init, .release = release };
+const struct sched_feature traffic_feature = { .state = FEATURE_STATE(traffic), .init = init, .release = release };

@@ -364,7 +364,6 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 
 static void init(struct sched *s)
 {
-    s->updates = xcalloc(1, sizeof(*s->updates));
     s->updates->recovery_errors = stats_int(s->stats, "job_update_recovery_errors");
     update_events_init(s);
     sla_set_goal_source(s, goal_of_job);
@@ -373,11 +372,10 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     while (s->updates->active) forget(s, s->updates->active);
-    sched_timer_cancel(s, &s->updates->work);
-    free(s->updates);
 }
 
 const struct sched_feature update_feature = {
+    .state = FEATURE_STATE(updates),
     .init = init,
     .release = release,
     .on_event = on_event,

@@ -22,10 +22,6 @@ struct handover {
     char id[];
 };
 
-struct handovers {
-    struct map all;
-};
-
 static bool is_worker(const struct config *config)
 {
     return surge_applies(config->api) && !config_fixed_ports(config) && !task_has_routes(config->api);
@@ -82,7 +78,7 @@ static bool hand_over(struct sched *s, const struct task *t)
 static void forget(struct sched *s, struct handover *h)
 {
     sched_timer_cancel(s, &h->timer);
-    map_remove(&s->handovers->all, &h->by_id);
+    map_remove(&s->handovers, &h->by_id);
     free(h);
 }
 
@@ -102,22 +98,16 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     if (c->deleted || c->task->status != API_SCHEDULE_STATUS_KILLING) return;
     const struct task *t = store_task(s->store, c->task->id);
-    if (!t || !may_hand_over(s, t) || map_find(&s->handovers->all, t->id)) return;
+    if (!t || !may_hand_over(s, t) || map_find(&s->handovers, t->id)) return;
 
     struct handover *h = xcalloc(1, sizeof(*h) + t->id.n);
-    map_add(&s->handovers->all, &h->by_id, (struct str){ memcpy(h->id, t->id.p, t->id.n), t->id.n });
+    map_add(&s->handovers, &h->by_id, (struct str){ memcpy(h->id, t->id.p, t->id.n), t->id.n });
     sched_timer_set(s, &h->timer, TIMER_NEEDS_FRAMEWORK, kill_delay_left_ms(s, t) + ATTEMPT_MS, on_attempt);
-}
-
-static void init(struct sched *s)
-{
-    s->handovers = xcalloc(1, sizeof(*s->handovers));
 }
 
 static void release(struct sched *s)
 {
-    while (s->handovers->all.first) forget(s, (struct handover *)s->handovers->all.first);
-    free(s->handovers);
+    while (s->handovers.first) forget(s, (struct handover *)s->handovers.first);
 }
 
-const struct sched_feature handover_feature = { .init = init, .release = release, .on_task_changed = on_task_changed };
+const struct sched_feature handover_feature = { .release = release, .on_task_changed = on_task_changed };

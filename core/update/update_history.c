@@ -85,15 +85,12 @@ static void on_run(struct sched *s, struct sched_timer *t)
 
 static void history_init(struct sched *s)
 {
-    s->update_history = xcalloc(1, sizeof(*s->update_history));
     s->update_history->pruned = stats_int(s->stats, "job_updates_pruned");
 }
 
 static void history_release(struct sched *s)
 {
-    sched_timer_cancel(s, &s->update_history->timer);
     arena_release(&s->update_history->arena);
-    free(s->update_history);
 }
 
 static void history_on_event(struct sched *s, const struct sched_event *ev)
@@ -104,6 +101,7 @@ static void history_on_event(struct sched *s, const struct sched_event *ev)
 }
 
 const struct sched_feature update_history_feature = {
+    .state = FEATURE_STATE(update_history),
     .init = history_init,
     .release = history_release,
     .on_event = history_on_event,

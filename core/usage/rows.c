@@ -122,17 +122,11 @@ static void on_event(struct sched *s, const struct sched_event *ev)
         if (ev->status.v[i].has_last_use) note_last_use(s, &ev->status.v[i]);
 }
 
-static void init(struct sched *s)
-{
-    s->usage_rows = xcalloc(1, sizeof(*s->usage_rows));
-}
-
 static void release(struct sched *s)
 {
     usage_rows_release(s->usage_rows);
-    free(s->usage_rows);
 }
 
 const struct sched_feature usage_feature = {
-    .init = init, .release = release, .on_event = on_event, .on_task_changed = on_task_changed
+    .state = FEATURE_STATE(usage_rows), .release = release, .on_event = on_event, .on_task_changed = on_task_changed
 };

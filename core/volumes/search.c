@@ -218,24 +218,15 @@ struct str volume_creation_obstacle(struct sched *s, const struct config *config
 
 /* ---------------- the feature ---------------- */
 
-static void init(struct sched *s)
-{
-    s->volumes = xcalloc(1, sizeof(*s->volumes));
-}
-
 static void release(struct sched *s)
 {
     struct volumes *all = s->volumes;
     while (all->unknown_tasks.first) forget_unknown(all, all->unknown_tasks.first);
     store_walk_end(s->store, &all->walk);
-    sched_timer_cancel(s, &all->infer);
-    sched_timer_cancel(s, &all->sweep);
-    sched_timer_cancel(s, &all->hosts.timer);
     buf_release(&all->hosts.passed);
     buf_release(&all->hosts.silent);
     volume_use_release(s);
     volumes_forget_offers(s);
-    free(all);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -270,7 +261,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 }
 
 const struct sched_feature volumes_feature = {
-    .init = init,
+    .state = FEATURE_STATE(volumes),
     .release = release,
     .on_event = on_event,
     .on_task_changed = on_task_changed,

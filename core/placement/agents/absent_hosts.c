@@ -88,16 +88,13 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type == EV_DISCONNECTED) sched_timer_cancel(s, &s->absent_hosts->timer);
 }
 
-static void init(struct sched *s)
-{
-    s->absent_hosts = xcalloc(1, sizeof(*s->absent_hosts));
-}
-
 static void release(struct sched *s)
 {
-    sched_timer_cancel(s, &s->absent_hosts->timer);
     arena_release(&s->absent_hosts->arena);
-    free(s->absent_hosts);
 }
 
-const struct sched_feature absent_hosts_feature = { .init = init, .release = release, .on_event = on_event };
+const struct sched_feature absent_hosts_feature = {
+    .state = FEATURE_STATE(absent_hosts),
+    .release = release,
+    .on_event = on_event,
+};

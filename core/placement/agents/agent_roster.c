@@ -302,20 +302,14 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     s->roster->changed(s, e->by_host.key);
 }
 
-static void init(struct sched *s)
-{
-    s->roster = xcalloc(1, sizeof(*s->roster));
-}
-
 static void release(struct sched *s)
 {
     struct roster *r = s->roster;
     while (r->hosts.first) roster_forget(s, r->hosts.first->key);
-    free(r);
 }
 
 const struct sched_feature roster_feature = {
-    .init = init,
+    .state = FEATURE_STATE(roster),
     .release = release,
     .on_event = on_event,
     .on_task_changed = on_task_changed,

@@ -332,7 +332,7 @@ void black_holes_each(const struct sched *s, void (*fn)(const struct doubtful_ag
 
 static void init(struct sched *s)
 {
-    struct black_holes *b = s->black_holes = xcalloc(1, sizeof(*b));
+    struct black_holes *b = s->black_holes;
     b->doubted = stats_int(s->stats, "black_hole_agents_doubted");
     b->resting = stats_int(s->stats, "black_hole_agents_resting");
     b->rests = stats_int(s->stats, "black_hole_rests");
@@ -342,10 +342,10 @@ static void release(struct sched *s)
 {
     while (s->black_holes->agents) forget_agent(s, s->black_holes->agents);
     assert(!s->black_holes->jobs);
-    free(s->black_holes);
 }
 
 const struct sched_feature black_holes_feature = {
+    .state = FEATURE_STATE(black_holes),
     .init = init,
     .release = release,
     .on_task_changed = on_task_changed,

@@ -229,15 +229,13 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     all->had_tasks = store_busy_agents(s->store) > 0;
 }
 
-static void init(struct sched *s)
-{
-    s->host_checks = xcalloc(1, sizeof(*s->host_checks));
-}
-
 static void release(struct sched *s)
 {
     forget_hosts(s);
-    free(s->host_checks);
 }
 
-const struct sched_feature host_check_feature = { .init = init, .release = release, .on_event = on_event };
+const struct sched_feature host_check_feature = {
+    .state = FEATURE_STATE(host_checks),
+    .release = release,
+    .on_event = on_event,
+};

@@ -178,20 +178,13 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     request_sweep(s);
 }
 
-static void init(struct sched *s)
-{
-    s->kept_ports = xcalloc(1, sizeof(*s->kept_ports));
-}
-
 static void release(struct sched *s)
 {
-    sched_timer_cancel(s, &s->kept_ports->timer);
     buf_release(&s->kept_ports->last_key);
-    free(s->kept_ports);
 }
 
 const struct sched_feature kept_ports_feature = {
-    .init = init,
+    .state = FEATURE_STATE(kept_ports),
     .release = release,
     .on_task_changed = on_task_changed,
     .on_job_changed = on_job_changed,

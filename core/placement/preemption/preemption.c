@@ -454,14 +454,12 @@ static void stop(struct sched *s)
 static void init(struct sched *s)
 {
     assert(s->config.preemption_slot_search_interval > 0);
-    s->preemption = xcalloc(1, sizeof(*s->preemption));
     init_stats(s);
 }
 
 static void release(struct sched *s)
 {
     stop(s);
-    free(s->preemption);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -498,6 +496,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 
 const struct sched_feature preemption_feature = {
     .replayed_states = ST(PREEMPTING),
+    .state = FEATURE_STATE(preemption),
     .init = init,
     .release = release,
     .on_event = on_event,

@@ -194,19 +194,11 @@ struct str directory_retire(struct sched *s, const struct api_job_key *key)
 
 /* ---------------- the feature ---------------- */
 
-static void init(struct sched *s)
-{
-    s->directory_upkeep = xcalloc(1, sizeof(*s->directory_upkeep));
-}
-
 static void release(struct sched *s)
 {
     struct directory_upkeep *u = s->directory_upkeep;
     store_walk_end(s->store, &u->walk);
-    sched_timer_cancel(s, &u->infer);
-    sched_timer_cancel(s, &u->discard);
     arena_release(&u->arena);
-    free(u);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -219,4 +211,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     for (uint32_t i = 0; i < ev->status.n && s->directory_upkeep->task_id.p; i++) on_status(s, &ev->status.v[i]);
 }
 
-const struct sched_feature directory_upkeep_feature = { .init = init, .release = release, .on_event = on_event };
+const struct sched_feature directory_upkeep_feature = {
+    .state = FEATURE_STATE(directory_upkeep),
+    .release = release,
+    .on_event = on_event,
+};

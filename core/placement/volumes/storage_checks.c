@@ -363,16 +363,10 @@ bool storage_delays_stop(struct sched *s, const struct room_wait *w)
 
 /* ---------------- the feature ---------------- */
 
-static void init(struct sched *s)
-{
-    s->storage_checks = xcalloc(1, sizeof(*s->storage_checks));
-}
-
 static void release(struct sched *s)
 {
     while (s->storage_checks->by_key.first) remove_check(s, (struct storage_check *)s->storage_checks->by_key.first);
     buf_release(&s->storage_checks->passed_agent);
-    free(s->storage_checks);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -381,4 +375,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     for (uint32_t i = 0; i < ev->status.n; i++) on_status(s, &ev->status.v[i]);
 }
 
-const struct sched_feature storage_checks_feature = { .init = init, .release = release, .on_event = on_event };
+const struct sched_feature storage_checks_feature = {
+    .state = FEATURE_STATE(storage_checks),
+    .release = release,
+    .on_event = on_event,
+};
