@@ -88,14 +88,11 @@ bool machines_note_call(struct command *c, const struct api_address_request *req
     struct addresses *all = c->s->addresses;
     const struct api_addressed_machine *caller = request ? request->machine : NULL;
     if (!caller || !identifier_valid(caller->name) || (caller->address.p && !address_parse(caller->address)))
-        return command_fail(
-            c, API_RESPONSE_CODE_INVALID_REQUEST,
-            "request.machine needs a name of letters, digits and \"_-.\", and may have an IPv4 address.");
+        return REJECT(c, "request.machine needs a name of letters, digits and \"_-.\", and may have an IPv4 address.");
 
     struct machine *m = find_machine(all, caller->name);
     if (!m && map_count(&all->machines) >= MAX_MACHINES)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "At most %d machines may follow the addresses.",
-                            MAX_MACHINES);
+        return REJECT(c, "At most %d machines may follow the addresses.", MAX_MACHINES);
     if (!m) m = add_machine(all, caller->name);
 
     map_remove(&all->machines, &m->by_name);

@@ -79,7 +79,7 @@ static bool warn(struct command *c, const struct api_task_config *task)
 {
     const struct config_ports *own = applies(c->s) ? config_ports_decode(task, c->a) : NULL;
     struct str pair = own ? find_pair(c->s, task->job, own, c->a) : (struct str){ 0 };
-    if (pair.p) command_warn(c, arena_strf(c->a, "%s. " CURE, pair.p));
+    if (pair.p) WARN(c, "%s. " CURE, pair.p);
     return true;
 }
 

@@ -57,10 +57,10 @@ static bool accepts_config(struct command *c, const struct api_task_config *task
 
     const struct job *other = find_foreign_command(c->s, task->job, c->user).found;
     if (!other) return true;
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "Without \"docker\", this job would share its Unix user with %.*s, to which the token may not "
-                        "deploy. Give the job an image with \"docker\", or give the two environments different roles.",
-                        STR_ARG(other->text));
+    return REJECT(c,
+                  "Without \"docker\", this job would share its Unix user with %.*s, to which the token may not "
+                  "deploy. Give the job an image with \"docker\", or give the two environments different roles.",
+                  STR_ARG(other->text));
 }
 
 /* ---------------- the problem ---------------- */

@@ -33,17 +33,16 @@ static bool accepts_from_token(struct command *c, const struct launch_plan *plan
     const struct api_task_config *so_far = j && j->record ? record_job(c->s, j->record).task_config : NULL;
     const struct launch_plan *present = so_far ? launch_plan_make(so_far, c->a) : NULL;
     if (launch_escapes_role(plan) && !(present && launch_escapes_role(present)))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "Only a login that may deploy to the whole role can let a job leave its environment: %s.",
-                            launch_wall_gap(plan, c->a));
+        return REJECT(c, "Only a login that may deploy to the whole role can let a job leave its environment: %s.",
+                      launch_wall_gap(plan, c->a));
 
     int64_t port;
     for (struct str list = c->s->config.allowed_host_ports; list.n && text_parse_i64(str_cut(&list, ','), &port);)
         if (has_fixed_port(plan, port) && !(present && has_fixed_port(present, port)))
-            return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                                "Port %d is in --allow-host-ports, so it belongs to a program of the machine. Give "
-                                "\"host\" another number, or leave it out.",
-                                (int)port);
+            return REJECT(c,
+                          "Port %d is in --allow-host-ports, so it belongs to a program of the machine. Give "
+                          "\"host\" another number, or leave it out.",
+                          (int)port);
     return true;
 }
 
@@ -61,7 +60,7 @@ bool wall_accepts_config(struct command *c, const struct api_task_config *task)
     if (command_is_confined(c) && !accepts_from_token(c, plan)) return false;
 
     const char *gap = launch_wall_gap(plan, c->a);
-    if (gap) command_warn(c, arena_strf(c->a, "this job is not confined to its environment: %s", gap));
+    if (gap) WARN(c, "this job is not confined to its environment: %s", gap);
     return true;
 }
 
@@ -113,8 +112,7 @@ void wall_note_refusals(struct sched *s, const struct api_address_request *reque
         const struct api_refused_call *call = &request->refusals[i];
         struct addressed_job *job = job_of_key(s, call->job);
         if (!job || !(identifier_valid(call->caller) || allow_pattern_is_valid(call->caller))) continue;
-        buf_reset(&job->refused_caller);
-        buf_add_str(&job->refused_caller, call->caller);
+        buf_set(&job->refused_caller, call->caller);
         job->refused_ms = s->mono_ms;
     }
 }

@@ -122,7 +122,7 @@ const char *buf_cstr(struct buf *b)
 
 struct str buf_take(struct buf *b, struct arena *a)
 {
-    struct str copy = arena_str(a, (struct str){ buf_cstr(b), (uint32_t)b->len });
+    struct str copy = arena_str(a, buf_str(b));
     buf_release(b);
     return copy;
 }

@@ -55,10 +55,21 @@ static inline void buf_reset(struct buf *b)
 {
     b->len = 0;
 }
+/* Replaces the content, which `s` must not point into. */
+static inline void buf_set(struct buf *b, struct str s)
+{
+    buf_reset(b);
+    buf_add_str(b, s);
+}
 /* Frees the memory. The buffer is empty and can be used again. */
 void buf_release(struct buf *b);
 /* The content as a C string, valid until the next change. */
 const char *buf_cstr(struct buf *b);
+/* The same as a str, which is never unset. */
+static inline struct str buf_str(struct buf *b)
+{
+    return (struct str){ buf_cstr(b), (uint32_t)b->len };
+}
 
 struct arena;
 

@@ -112,7 +112,7 @@ struct log_value log_value(struct str s)
     struct buf masked = { 0 };
     buf_add_str(&masked, s);
     mask_url_credentials(&masked);
-    struct log_value v = quote((struct str){ buf_cstr(&masked), (uint32_t)masked.len });
+    struct log_value v = quote(buf_str(&masked));
     buf_release(&masked);
     return v;
 }

@@ -1,3 +1,4 @@
+#include "core/base/alloc.h"
 #include "core/base/map.h"
 
 #include <assert.h>
@@ -28,6 +29,25 @@ void map_remove(struct map *m, struct map_link *l)
         m->last = l->prev;
     table_remove(&m->table, &l->link);
     if (!m->table.n) table_release(&m->table);
+}
+
+void *map_add_new(struct map *m, struct str key, size_t size)
+{
+    char *entry = xcalloc(1, size + key.n + 1);
+    if (key.n) memcpy(entry + size, key.p, key.n);
+    map_add(m, (struct map_link *)entry, (struct str){ entry + size, key.n });
+    return entry;
+}
+
+void map_delete(struct map *m, void *entry)
+{
+    map_remove(m, entry);
+    free(entry);
+}
+
+void map_delete_all(struct map *m)
+{
+    while (m->first) map_delete(m, m->first);
 }
 
 void map_fetch(const struct map *m, const struct str *keys, uint32_t n)

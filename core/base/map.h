@@ -30,6 +30,12 @@ static inline uint32_t map_count(const struct map *m)
 void map_add(struct map *m, struct map_link *l, struct str key);
 /* The entry must be in the map, which frees its memory with the last one. */
 void map_remove(struct map *m, struct map_link *l);
+/* For entries that begin with their link: allocates a zeroed one of this size, followed by a copy of the key and a
+ * NUL, and adds it. */
+void *map_add_new(struct map *m, struct str key, size_t size);
+/* Removes an entry that begins with its link, and frees it. */
+void map_delete(struct map *m, void *entry);
+void map_delete_all(struct map *m);
 /* Has the processor fetch what map_find() will read for these keys. */
 void map_fetch(const struct map *m, const struct str *keys, uint32_t n);
 /* NULL if there is none, as for an unset key. */

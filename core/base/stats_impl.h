@@ -118,7 +118,7 @@ static inline bool visit_batch(struct stats *s, struct stats_cursor *c, size_t b
 {
     enum { AHEAD = 8 }; /* reading all stats is mostly waiting for memory */
     struct sorted_position at = { 0 };
-    if (c->has_begun) at = sorted_after(&s->in_order, (struct str){ buf_cstr(&c->last), (uint32_t)c->last.len });
+    if (c->has_begun) at = sorted_after(&s->in_order, buf_str(&c->last));
     c->has_begun = true;
 
     size_t used = 0;

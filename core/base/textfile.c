@@ -103,12 +103,12 @@ static const char *decode(struct buf *content, const struct encoding *e, uint32_
 
 const char *textfile_decode(struct buf *content, uint32_t *ret_line)
 {
-    return decode(content, encoding_of((struct str){ buf_cstr(content), (uint32_t)content->len }), ret_line);
+    return decode(content, encoding_of(buf_str(content)), ret_line);
 }
 
 const char *textfile_decode_properties(struct buf *content, uint32_t *ret_line)
 {
-    struct str bytes = { buf_cstr(content), (uint32_t)content->len };
+    struct str bytes = buf_str(content);
     const struct encoding *e = encoding_of(bytes);
     if (!has_mark(bytes, e) && textfile_invalid_line(bytes)) e = &LATIN1;
     return decode(content, e, ret_line);

@@ -13,14 +13,7 @@ enum { MAX_ARRIVALS = 1000 };
 /* It waits for the sweep, because an edge's call must not change the store. */
 struct arrival {
     struct map_link by_host; /* first member */
-    char host[];
 };
-
-static void forget_arrival(struct route_certificates *all, struct map_link *l)
-{
-    map_remove(&all->arrivals, l);
-    free(l);
-}
 
 bool certificate_needs_probe(const struct host_state *h)
 {
@@ -33,10 +26,9 @@ void certificate_note_arrival(struct sched *s, struct str host)
     struct host_state h;
     if (!host.n || !host_state_read(s, host, &h, &s->step.scratch) || !certificate_needs_probe(&h)) return;
     if (map_find(&all->arrivals, host)) return;
-    if (map_count(&all->arrivals) == MAX_ARRIVALS) forget_arrival(all, all->arrivals.first);
+    if (map_count(&all->arrivals) == MAX_ARRIVALS) map_delete(&all->arrivals, all->arrivals.first);
 
-    struct arrival *arrival = xcalloc(1, sizeof(*arrival) + host.n);
-    map_add(&all->arrivals, &arrival->by_host, (struct str){ memcpy(arrival->host, host.p, host.n), host.n });
+    struct arrival *arrival = map_add_new(&all->arrivals, host, sizeof(*arrival));
     certificates_sweep_soon(s);
 }
 
@@ -44,7 +36,7 @@ void certificate_take_arrival(struct sched *s, struct host_state *h)
 {
     struct map_link *arrival = map_find(&s->certificates->arrivals, h->host);
     if (!arrival) return;
-    forget_arrival(s->certificates, arrival);
+    map_delete(&s->certificates->arrivals, arrival);
 
     struct api_stored_certificate c = h->stored;
     if (!certificate_needs_probe(h)) return;
@@ -63,5 +55,5 @@ void certificate_take_arrival(struct sched *s, struct host_state *h)
 
 void certificate_arrivals_release(struct route_certificates *all)
 {
-    while (all->arrivals.first) forget_arrival(all, all->arrivals.first);
+    map_delete_all(&all->arrivals);
 }

@@ -4,8 +4,6 @@
 #include "core/routes/passwords.h"
 #include "core/thrift/job_key.h"
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
-
 enum { PAGE_HOSTS = 100, ARRIVALS_PER_CALL = 100, LOGINS_PER_CALL = 20 };
 
 static bool hosts_are_known(struct command *c)

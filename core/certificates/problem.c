@@ -16,7 +16,6 @@ struct failing_job {
     uint32_t n_hosts;        /* in the present sweep */
     struct buf reason;       /* of the first of them */
     int64_t since_ms;
-    char text[];
 };
 
 static const char *expiry_trouble(const struct sched *s, const struct host_state *h)
@@ -83,10 +82,7 @@ void certificate_problems_note(struct sched *s, const struct host_state *h)
     struct map *jobs = &s->certificates->failing_jobs;
     struct str text = job_key_text(h->tls.job, &s->step.scratch);
     struct failing_job *job = (struct failing_job *)map_find(jobs, text);
-    if (!job) {
-        job = xcalloc(1, sizeof(*job) + text.n + 1);
-        map_add(jobs, &job->by_text, (struct str){ memcpy(job->text, text.p, text.n), text.n });
-    }
+    if (!job) job = map_add_new(jobs, text, sizeof(*job));
     if (job->n_hosts++) return;
 
     buf_addf(&job->reason, "%.*s: %.*s", STR_ARG(h->host), STR_ARG(trouble));
@@ -96,9 +92,8 @@ void certificate_problems_note(struct sched *s, const struct host_state *h)
 static void remove_first_job(struct map *jobs)
 {
     struct failing_job *job = (struct failing_job *)jobs->first;
-    map_remove(jobs, &job->by_text);
     buf_release(&job->reason);
-    free(job);
+    map_delete(jobs, job);
 }
 
 /* Takes the first job, and moves it to the end if it still fails. */

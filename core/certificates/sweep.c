@@ -163,8 +163,7 @@ static struct str place(struct route_certificates *all)
 
 static void set_place(struct route_certificates *all, struct str key)
 {
-    buf_reset(&all->after);
-    buf_add_str(&all->after, key);
+    buf_set(&all->after, key);
 }
 
 static enum visit visit_next_host(struct sched *s)

@@ -12,8 +12,8 @@ static bool no_cron_job(struct command *c, const struct api_job_key *key, const 
 {
     struct str text = job_key_text(key, c->a);
     const struct job *j = store_job(c->s->store, key);
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%sNo cron job found for %.*s.%s", prefix, STR_ARG(text),
-                        j && job_is_stopped(j) ? " The job is stopped; 'aurora job start' starts it." : "");
+    return REJECT(c, "%sNo cron job found for %.*s.%s", prefix, STR_ARG(text),
+                  j && job_is_stopped(j) ? " The job is stopped; 'aurora job start' starts it." : "");
 }
 
 /* A schedule that never comes is refused as well. */
@@ -21,23 +21,20 @@ static bool schedule_ok(struct command *c, const struct api_job_configuration *j
 {
     struct schedule schedule;
     struct str text = job->cron_schedule;
-    if (!text.n) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job has an empty cron schedule.");
+    if (!text.n) return REJECT(c, "Job has an empty cron schedule.");
     if (schedule_parse(text, &schedule) != 0) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Invalid cron schedule: %.*s", STR_ARG(text));
+        REJECT(c, "Invalid cron schedule: %.*s", STR_ARG(text));
         command_note(c, schedule_problem(text));
         return false;
     }
     if (!cron_zone_of(c->s, job))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "time_zone must be a name from the scheduler's time zone database, such as Europe/Berlin "
-                            "(got \"%s\").",
-                            task_option(job->task_config, OPTION_TIME_ZONE).p);
-    if (!schedule_has_days(&schedule))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The cron schedule will never fire: %.*s",
-                            STR_ARG(text));
+        return REJECT(c,
+                      "time_zone must be a name from the scheduler's time zone database, such as Europe/Berlin "
+                      "(got \"%s\").",
+                      task_option(job->task_config, OPTION_TIME_ZONE).p);
+    if (!schedule_has_days(&schedule)) return REJECT(c, "The cron schedule will never fire: %.*s", STR_ARG(text));
     return job->cron_collision_policy != API_CRON_COLLISION_POLICY_RUN_OVERLAP ||
-           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "The RUN_OVERLAP collision policy has been removed (AURORA-38).");
+           REJECT(c, "The RUN_OVERLAP collision policy has been removed (AURORA-38).");
 }
 
 static struct api_job_configuration *accept_cron_job(struct command *c, const struct api_job_configuration *sent)
@@ -47,7 +44,7 @@ static struct api_job_configuration *accept_cron_job(struct command *c, const st
     if (job) job->cron_schedule = schedule_portable(job->cron_schedule, c->a);
     if (!job || job->cron_schedule.p) return job;
     struct str text = job_key_text(job->key, c->a);
-    command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %.*s has no cron schedule", STR_ARG(text));
+    REJECT(c, "Job %.*s has no cron schedule", STR_ARG(text));
     return NULL;
 }
 
@@ -156,8 +153,7 @@ void cmd_start_cron_job(struct command *c)
     if (!j)
         no_cron_job(c, key, "Failed to start cron job - ");
     else if (!cron_keys_agree(j))
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "taskConfig.job of the stored template must equal its key %s. Schedule the job again.", j->text);
+        REJECT(c, "taskConfig.job of the stored template must equal its key %s. Schedule the job again.", j->text);
     else
         start_run(c, j);
 }

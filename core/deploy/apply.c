@@ -137,10 +137,10 @@ static void warn_of_lost_surge(const struct deployment *d, struct command *c)
     int32_t surge = j ? surge_given_to_job(c->s, j) : 0;
     if (deployment_surge(d).is_default) return;
     if (!surge || metadata_value(d->request->metadata, d->request->n_metadata, STR(OPTION_SURGE)).p) return;
-    command_warn(c, arena_strf(c->a,
-                               "the job has update.surge %d, but this file has none, so instances stop before their "
-                               "replacements start; add \"update\": {\"surge\": %d} to keep it",
-                               surge, surge));
+    WARN(c,
+         "the job has update.surge %d, but this file has none, so instances stop before their "
+         "replacements start; add \"update\": {\"surge\": %d} to keep it",
+         surge, surge);
 }
 
 /* Completes "the running tasks get it, but ...": core/tasks/kills.h. NULL if they get it in any case. */
@@ -171,9 +171,8 @@ static void warn_of_raised_stop(const struct deployment *d, struct command *c)
         const char *limit = limit_of_raised_stop(config_plan(groups.first[i]->config), c->a);
         if (!diff->replacements.n) limit = "not in an update that only removes instances";
         if (!limit) continue;
-        command_warn(
-            c, arena_strf(c->a, "\"stop\" rises from %g s to %g s; the running tasks get the longer time too, but %s",
-                          (double)old_ms / 1000, (double)new_ms / 1000, limit));
+        WARN(c, "\"stop\" rises from %g s to %g s; the running tasks get the longer time too, but %s",
+             (double)old_ms / 1000, (double)new_ms / 1000, limit);
     }
 }
 
@@ -194,7 +193,7 @@ static void warn_of_namesake(const struct deployment *d, struct command *c)
         bool is_owner = str_eq(other->text, name);
         if (str_eq(other->text, key) || (!is_owner && other->n_tasks == other->n_terminal)) continue;
         const char *result = fate_of_name(is_owner, str_eq(key, name));
-        command_warn(c, arena_strf(c->a, "the job has the same DNS name as %.*s, %s", STR_ARG(other->text), result));
+        WARN(c, "the job has the same DNS name as %.*s, %s", STR_ARG(other->text), result);
         return;
     }
 }
@@ -218,12 +217,10 @@ static bool source_ok(struct command *c, const struct api_job_source *source)
 {
     if (!source) return true;
     if (source->file.n > LIMIT_SOURCE_NAME_BYTES || source->n_jobs > LIMIT_SOURCE_JOBS)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "source may have a name of %d bytes and %d jobs (got %u and %u).", LIMIT_SOURCE_NAME_BYTES,
-                            LIMIT_SOURCE_JOBS, source->file.n, source->n_jobs);
+        return REJECT(c, "source may have a name of %d bytes and %d jobs (got %u and %u).", LIMIT_SOURCE_NAME_BYTES,
+                      LIMIT_SOURCE_JOBS, source->file.n, source->n_jobs);
     for (uint32_t i = 0; i < source->n_jobs; i++)
-        if (!job_key_valid(&source->jobs[i]))
-            return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "source.jobs[%u] is not a job key.", i);
+        if (!job_key_valid(&source->jobs[i])) return REJECT(c, "source.jobs[%u] is not a job key.", i);
     return true;
 }
 
@@ -272,7 +269,7 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     request = in_stored_form(c, request);
     *d = (struct deployment){ .request = request };
     if (!request || !request->description) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The request has no job file.");
+        REJECT(c, "The request has no job file.");
         return false;
     }
     if (!source_ok(c, request->source)) return false;
@@ -334,7 +331,7 @@ static bool file_may_have_routes(const struct deployment *d, struct command *c)
     /* As in a release, a secret that an unchanged job has lost is a problem of its own. */
     if (d->request->even_if_blocked || d->action == API_DEPLOY_ACTION_NONE) return true;
     struct str missing = routes_missing_secret(c->s, d->job->task_config, c->a);
-    return !missing.p || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s.", missing.p);
+    return !missing.p || REJECT(c, "%s.", missing.p);
 }
 
 /* Says what to do in the cases for which the operations have only Aurora's messages. */
@@ -353,9 +350,7 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
     else if (d->action == API_DEPLOY_ACTION_SCHEDULE && !was_cron && job_exists(c->s, d->job->key))
         obstacle = "has active tasks and is not a cron job. Kill them before you schedule it";
 
-    if (obstacle)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s.", job_key_text(d->job->key, c->a).p,
-                            obstacle);
+    if (obstacle) return REJECT(c, "Job %s %s.", job_key_text(d->job->key, c->a).p, obstacle);
 
     /* A rollback must not fail here. The commands for reverts make the check themselves. */
     bool is_known_version = d->update.terms.kept_version || d->update.terms.reverts_to;

@@ -21,17 +21,17 @@ static struct api_job_configuration describe_active_job(struct command *c, struc
         typical = groups.first[i];
     }
     if (groups.n > 1)
-        command_warn(c, arena_strf(c->a,
-                                   "the instances have %u different configurations; this is that of instance %d, "
-                                   "and applying it updates the others",
-                                   groups.n, typical->instance_id));
+        WARN(c,
+             "the instances have %u different configurations; this is that of instance %d, "
+             "and applying it updates the others",
+             groups.n, typical->instance_id);
 
     if (!typical->config->api->is_service) return job_of_tasks(typical->config->api, batch_size);
     if (active.v[active.n - 1]->instance_id != (int32_t)active.n - 1)
-        command_warn(c, arena_strf(c->a,
-                                   "the instance numbers have gaps; applying this file replaces the instances "
-                                   "above %u with the missing ones",
-                                   active.n - 1));
+        WARN(c,
+             "the instance numbers have gaps; applying this file replaces the instances "
+             "above %u with the missing ones",
+             active.n - 1);
     return job_of_tasks(typical->config->api, (int32_t)active.n);
 }
 
@@ -92,8 +92,7 @@ static bool describe_job(struct command *c, const struct api_job_record *record,
     const struct api_job_key *key = record->key;
     struct task_list active = job_instance_tasks(c->s, key);
     *ret = record_job(c->s, record);
-    if (!ret->task_config && !active.n)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s does not exist.", job_key_text(key, c->a).p);
+    if (!ret->task_config && !active.n) return REJECT(c, "Job %s does not exist.", job_key_text(key, c->a).p);
 
     if (!active.n && record->n_instance_ids && !record->per_agent)
         command_warn(c, STR("the instance numbers have gaps; 'aurora job start' keeps them, but this file does not"));
@@ -114,8 +113,7 @@ static bool describe_version(struct command *c, const struct api_job_key *key, i
 {
     const struct api_stored_job_version *v = store_job_version(c->s->store, key, number);
     if (!v) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "version must be one that getJobHistory lists (got %d).",
-                     number);
+        REJECT(c, "version must be one that getJobHistory lists (got %d).", number);
         return false;
     }
     *ret = *v->job;
@@ -133,9 +131,7 @@ static void export_job(struct command *c, const struct api_job_key *key, int32_t
 
     bool omits_update = !with_update && job_instance_tasks(c->s, key).n;
     int32_t surge = omits_update ? surge_given_to_job(c->s, store_job(c->s->store, key)) : 0;
-    if (surge)
-        command_warn(
-            c, arena_strf(c->a, "an export has no \"update\"; add \"update\": {\"surge\": %d} to keep it", surge));
+    if (surge) WARN(c, "an export has no \"update\"; add \"update\": {\"surge\": %d} to keep it", surge);
 
     enum jobspec_format format = jobspec_best_format(&job);
     if (format == JOBSPEC_LONG && !jobspec_is_lossless(&job, format))
@@ -147,10 +143,9 @@ static void export_job(struct command *c, const struct api_job_key *key, int32_t
     else
         jobspec_write(&file, &job, format);
     struct api_export_job_result *result = ARENA_NEW(c->a, struct api_export_job_result);
-    result->file = arena_str(c->a, (struct str){ buf_cstr(&file), (uint32_t)file.len });
+    result->file = buf_take(&file, c->a);
     result->description = thrift_clone(&api_job_configuration_desc, &job, c->a);
     command_result(c)->export_job_result = result;
-    buf_release(&file);
 }
 
 void cmd_export_job(struct command *c)

@@ -10,7 +10,6 @@
 
 struct forgetting {
     struct long_command l;
-    struct arena arena; /* of l.job */
     bool job_has_returned;
 };
 
@@ -49,31 +48,23 @@ static enum slice forget_batch(struct sched *s, struct long_command *l)
 static void finish_forgetting(struct command *c, struct long_command *l)
 {
     if (((struct forgetting *)l)->job_has_returned)
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s was deployed again while it was being forgotten.",
-                     job_key_text(l->job, c->a).p);
+        REJECT(c, "Job %s was deployed again while it was being forgotten.", job_key_text(l->job, c->a).p);
 }
 
-static void release_forgetting(struct sched *s, struct long_command *l)
-{
-    (void)s;
-    arena_release(&((struct forgetting *)l)->arena);
-    free(l);
-}
-
-static const struct long_command_kind forget_kind = { forget_batch, finish_forgetting, release_forgetting };
+static const struct long_command_kind forget_kind = { forget_batch, finish_forgetting, NULL };
 
 void job_forget(struct command *c, const struct api_job_key *key)
 {
     if (!job_may_change(c, key) || !job_is_settled(c, key)) return;
     if (job_exists(c->s, key)) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s. Stop it first.", job_key_text(key, c->a).p,
-                     store_cron_job(c->s->store, key) ? "is scheduled" : "has active tasks");
+        REJECT(c, "Job %s %s. Stop it first.", job_key_text(key, c->a).p,
+               store_cron_job(c->s->store, key) ? "is scheduled" : "has active tasks");
         return;
     }
     if (command_is_dry(c, "forget the job with its versions, runs, updates and terminal tasks.")) return;
 
     struct forgetting *f = xcalloc(1, sizeof(*f));
-    f->l.job = thrift_clone(&api_job_key_desc, key, &f->arena);
+    f->l.job = thrift_clone(&api_job_key_desc, key, &f->l.arena);
     long_command_start(c, &f->l, &forget_kind);
 }
 

@@ -198,16 +198,15 @@ static const struct api_stored_job_version *choose_version(struct command *c, co
     for (uint32_t i = 0; i < all.n; i++)
         if (all.v[i]->info->number == args->version) return all.v[i];
     if (args->version && all.n) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "version must be from %d to %d (got %d).",
-                     all.v[all.n - 1]->info->number, all.v[0]->info->number, args->version);
+        REJECT(c, "version must be from %d to %d (got %d).", all.v[all.n - 1]->info->number, all.v[0]->info->number,
+               args->version);
         return NULL;
     }
 
     const struct api_stored_job_version *previous = previous_version(c->s, record, &all);
     if (!previous)
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s has no earlier version to revert to.%s",
-                     job_key_text(args->job, c->a).p,
-                     all.n > 1 ? " No other one has become available; give a number to choose one anyway." : "");
+        REJECT(c, "Job %s has no earlier version to revert to.%s", job_key_text(args->job, c->a).p,
+               all.n > 1 ? " No other one has become available; give a number to choose one anyway." : "");
     return previous;
 }
 

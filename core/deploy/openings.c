@@ -63,8 +63,8 @@ static void warn_of_kept_password(struct command *c, const struct api_task_confi
         if (same && str_eq(route_password_in(same, job->key->environment), r->password_secret)) continue;
         if (!same && !routes.n) continue;
 
-        command_warn(c, arena_strf(c->a, "the revert keeps the password of %s, in job %.*s; only a file changes it",
-                                   route_text(r, c->a), STR_ARG(job->key->name)));
+        WARN(c, "the revert keeps the password of %s, in job %.*s; only a file changes it", route_text(r, c->a),
+             STR_ARG(job->key->name));
         return;
     }
 }
@@ -78,8 +78,8 @@ void warn_of_kept_access(struct command *c, const struct api_task_config *earlie
     for (struct str list = allow_of(earlier); list.n;) {
         struct str pattern = str_cut(&list, ',');
         if (list_admits(present, pattern)) continue;
-        command_warn(c, arena_strf(c->a, "the revert does not restore \"allow: %.*s\", in job %.*s; only a file does",
-                                   STR_ARG(pattern), STR_ARG(key->name)));
+        WARN(c, "the revert does not restore \"allow: %.*s\", in job %.*s; only a file does", STR_ARG(pattern),
+             STR_ARG(key->name));
     }
 }
 

@@ -147,8 +147,7 @@ static bool accept_quota_claim(struct command *c, const struct api_quota_claim *
     const int64_t amounts[] = { claim->milli_cpus, claim->ram_mb, claim->disk_mb };
     for (size_t i = 0; i < sizeof(amounts) / sizeof(*amounts); i++)
         if (amounts[i] <= -most || amounts[i] >= most)
-            return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "quotaTaken: must be that of a plan (got %lld).",
-                                (long long)amounts[i]);
+            return REJECT(c, "quotaTaken: must be that of a plan (got %lld).", (long long)amounts[i]);
     c->quota_taken = (struct usage){ claim->milli_cpus, claim->ram_mb, claim->disk_mb };
     return true;
 }
@@ -205,9 +204,8 @@ static void warn_of_volume_limit(const struct deployment *d, struct command *c)
     for (int32_t instance = 0; instance < d->job->instance_count; instance++)
         needed += !store_first_instance_volume(c->s->store, d->job->key, instance);
     if (!needed || stored + needed <= LIMIT_VOLUMES) return;
-    command_warn(
-        c, arena_strf(c->a, "the job needs %s, but the cluster has %u of at most %d; instances without one will wait",
-                      command_count(c, needed, "new volume"), stored, LIMIT_VOLUMES));
+    WARN(c, "the job needs %s, but the cluster has %u of at most %d; instances without one will wait",
+         command_count(c, needed, "new volume"), stored, LIMIT_VOLUMES);
 }
 
 static void preview_extras(struct command *c, const struct api_plan_job_result *plan, bool is_default)

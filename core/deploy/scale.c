@@ -129,10 +129,10 @@ static void warn_of_renumbering(struct command *c, const struct api_job_record *
     const struct api_persistent_volume *v = store_first_job_volume(c->s->store, r->key);
     for (; v; v = store_next_volume(c->s->store, VOLUMES_OF_JOB, v)) {
         if (v->instance < count || !volume_is_kept(v) || !record_has_instance(r, v->instance)) continue;
-        command_warn(c, arena_strf(c->a,
-                                   "scaling renumbers instances, but not their volumes: instance %d starts without the "
-                                   "data of instance %d, which it replaces; scale to %d to use all volumes again",
-                                   gap, v->instance, instance_set_end(&ids)));
+        WARN(c,
+             "scaling renumbers instances, but not their volumes: instance %d starts without the "
+             "data of instance %d, which it replaces; scale to %d to use all volumes again",
+             gap, v->instance, instance_set_end(&ids));
         return;
     }
 }
@@ -142,8 +142,8 @@ void cmd_scale_job(struct command *c)
     const struct api_scale_job_args *args = c->args;
     if (!job_is_known(c, args->job) || !job_is_counted(c, args->job) || !deployment_may_begin(c, args->job)) return;
     if (!args->has_instances || args->instances < 0) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "instances must be at least 0 (got %s).",
-                     args->has_instances ? arena_strf(c->a, "%d", args->instances).p : "none");
+        REJECT(c, "instances must be at least 0 (got %s).",
+               args->has_instances ? arena_strf(c->a, "%d", args->instances).p : "none");
         return;
     }
 
@@ -151,7 +151,7 @@ void cmd_scale_job(struct command *c)
     struct task_list present = job_instance_tasks(c->s, args->job);
     const char *obstacle = find_obstacle(store_job(c->s->store, args->job), r, present, args->instances);
     if (obstacle) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s.", job_key_text(args->job, c->a).p, obstacle);
+        REJECT(c, "Job %s %s.", job_key_text(args->job, c->a).p, obstacle);
         return;
     }
 

@@ -13,9 +13,9 @@ bool scale_keeps_available(struct command *c, struct task_list present, int32_t 
     if (!count || first == present.n || first < (uint32_t)count) return true;
 
     const struct task *lowest = present.v[0];
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "Job %s would have no available instance with instances=%d: scaling keeps the lowest numbers, "
-                        "and instance %d %s. Repair it first, or keep at least %u instances.",
-                        job_key_text(task_job(lowest), c->a).p, count, lowest->instance_id,
-                        task_why_unavailable(c->s, lowest), first + 1);
+    return REJECT(c,
+                  "Job %s would have no available instance with instances=%d: scaling keeps the lowest numbers, "
+                  "and instance %d %s. Repair it first, or keep at least %u instances.",
+                  job_key_text(task_job(lowest), c->a).p, count, lowest->instance_id,
+                  task_why_unavailable(c->s, lowest), first + 1);
 }

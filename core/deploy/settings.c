@@ -42,7 +42,7 @@ static bool list_update(struct listing *l, const struct api_get_job_settings_arg
 {
     const struct api_job_update_key key = { .job = args->job, .id = args->update_id };
     const struct api_job_update_details *d = store_update(l->c->s->store, &key);
-    if (!d) return command_fail(l->c, API_RESPONSE_CODE_INVALID_REQUEST, "updateId must name an update of the job.");
+    if (!d) return REJECT(l->c, "updateId must name an update of the job.");
 
     const struct api_job_update_instructions *update = d->update->instructions;
     for (uint32_t i = 0; i < args->n_instances; i++) add_config(l, config_before(update, args->instances[i]));

@@ -13,7 +13,7 @@
 
 static bool reject(struct command *c, const struct api_job_key *key, const char *obstacle)
 {
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s.", job_key_text(key, c->a).p, obstacle);
+    return REJECT(c, "Job %s %s.", job_key_text(key, c->a).p, obstacle);
 }
 
 /* ---------------- stop ---------------- */
@@ -28,9 +28,8 @@ static bool may_stop(struct command *c, const struct api_job_record *r)
     bool is_stored = j && j->record && store_job_version(c->s->store, r->key, r->release);
     if (!is_stored && !long_command_fits(c, 3 * tbinary_size(&api_job_configuration_desc, &job))) return false;
     return store_job_counts(c->s->store)->stopped < LIMIT_STOPPED_JOBS ||
-           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "The cluster has %d stopped jobs, which is the limit. Forget one, or kill this job instead.",
-                        LIMIT_STOPPED_JOBS);
+           REJECT(c, "The cluster has %d stopped jobs, which is the limit. Forget one, or kill this job instead.",
+                  LIMIT_STOPPED_JOBS);
 }
 
 static void warn_of_several_versions(struct command *c, const struct api_job_record *r)

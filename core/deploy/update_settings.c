@@ -12,8 +12,7 @@ static void inherit_surge(struct command *c, struct api_stored_job_version *draf
     int32_t surge = surge_given_to_job(c->s, store_job(c->s->store, draft->job->key));
     struct str given = metadata_value(draft->metadata, draft->n_metadata, STR(OPTION_SURGE));
     if (given.p && option_positive(given) != surge)
-        command_warn(c,
-                     arena_strf(c->a, "update.surge becomes %d, which restarts no instance", option_positive(given)));
+        WARN(c, "update.surge becomes %d, which restarts no instance", option_positive(given));
     if (given.p || !surge) return;
 
     struct api_metadata *all = ARENA_ARRAY(c->a, struct api_metadata, draft->n_metadata + 1);

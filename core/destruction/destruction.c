@@ -337,8 +337,7 @@ static void join(struct command *c, const struct api_destruction *plan, bool wit
     if (plan->with_data == with_data)
         command_result(c)->destruction = thrift_clone(&api_destruction_desc, plan, c->a);
     else
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The application is already being destroyed, %s its data.",
-                     plan->with_data ? "with" : "without");
+        REJECT(c, "The application is already being destroyed, %s its data.", plan->with_data ? "with" : "without");
 }
 
 void cmd_destroy_application(struct command *c)
@@ -423,8 +422,7 @@ static bool accepts_config(struct command *c, const struct api_task_config *task
 {
     const struct api_application_member *member = c->s->operations->active ? member_find(c->s, task->job) : NULL;
     if (!member || !application_destroyer(c->s, member->application)) return true;
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The job's application %s is being destroyed.",
-                        job_key_text(member->application, c->a).p);
+    return REJECT(c, "The job's application %s is being destroyed.", job_key_text(member->application, c->a).p);
 }
 
 const struct sched_feature destruction_feature = { .on_event = on_event, .accepts_config = accepts_config };

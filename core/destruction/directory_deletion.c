@@ -9,8 +9,6 @@
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
-
 static bool retire_directory(struct command *c, const struct api_job_key *key, const struct api_shared_directory *d)
 {
     if (d->n_copies >= LIMIT_DIRECTORY_COPIES)
@@ -18,9 +16,7 @@ static bool retire_directory(struct command *c, const struct api_job_key *key, c
     if (command_is_dry(c, "delete the directory, and keep its files as a spare for a week.")) return true;
 
     struct str id = directory_retire(c->s, key);
-    command_warn(
-        c, arena_strf(c->a, "the files stay for a week, as the spare %s; 'aurora volume use --shared' brings them back",
-                      id.p));
+    WARN(c, "the files stay for a week, as the spare %s; 'aurora volume use --shared' brings them back", id.p);
     return true;
 }
 

@@ -25,7 +25,6 @@ struct departure {
     int64_t began_ms; /* on the monotonic clock */
     uint32_t n_idle;
     uint32_t idle_edges[LIMIT_EDGES]; /* their serials */
-    char id[];
 };
 
 static struct departure *find_departure(const struct sched *s, struct str task_id)
@@ -36,8 +35,7 @@ static struct departure *find_departure(const struct sched *s, struct str task_i
 static void end_departure(struct sched *s, struct departure *d)
 {
     sched_timer_cancel(s, &d->kill);
-    map_remove(&s->edges->departures, &d->by_id);
-    free(d);
+    map_delete(&s->edges->departures, d);
 }
 
 /* ---------------- who else may send requests ---------------- */
@@ -130,9 +128,8 @@ void departures_note_change(struct sched *s, const struct task_changed *change)
     if (change->from != API_SCHEDULE_STATUS_RUNNING || !s->edges->contacts.first || find_departure(s, t->id)) return;
     if (map_count(&s->edges->departures) == MAX_DEPARTURES || !task_has_default_delay(t->config->api)) return;
 
-    struct departure *d = xcalloc(1, sizeof(*d) + t->id.n);
+    struct departure *d = map_add_new(&s->edges->departures, t->id, sizeof(*d));
     d->began_ms = s->mono_ms;
-    map_add(&s->edges->departures, &d->by_id, (struct str){ memcpy(d->id, t->id.p, t->id.n), t->id.n });
 }
 
 bool departure_awaits_edges(const struct sched *s, const struct task *t)

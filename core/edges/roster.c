@@ -210,13 +210,11 @@ bool edges_note_call(struct command *c, const struct api_edge_request *request)
 {
     struct sched *s = c->s;
     if (!request || !is_valid(request->edge))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "request.edge needs a name of letters, digits and \"_-.\", and two ports from 1 to 65535.");
+        return REJECT(c, "request.edge needs a name of letters, digits and \"_-.\", and two ports from 1 to 65535.");
 
     struct contact *e = (struct contact *)map_find(&s->edges->contacts, request->edge->name);
     if (!e && map_count(&s->edges->contacts) >= LIMIT_EDGES)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The cluster may have at most %d edges.",
-                            LIMIT_EDGES);
+        return REJECT(c, "The cluster may have at most %d edges.", LIMIT_EDGES);
     if (!e || request->leaves) review_now(s);
     if (!e) e = add_contact(s, request->edge->name, request->edge);
 
@@ -225,8 +223,7 @@ bool edges_note_call(struct command *c, const struct api_edge_request *request)
     e->full_at = request->full_at;
     e->http_port = request->edge->http_port;
     e->https_port = request->edge->https_port;
-    buf_reset(&e->user);
-    buf_add_str(&e->user, c->user);
+    buf_set(&e->user, c->user);
     feed_keep_report(&e->error, request->error, ERROR_BYTES);
     departures_note_idle(s, e->serial, request);
     unreachable_ports_note(s, request);

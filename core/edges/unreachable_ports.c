@@ -12,7 +12,6 @@ enum {
 struct unreachable_job {
     struct map_link by_key; /* first member */
     int64_t reported_ms;    /* on the monotonic clock */
-    char key[];
 };
 
 static void note_port(struct sched *s, struct str edge, const struct api_unreachable_port *port)
@@ -23,10 +22,7 @@ static void note_port(struct sched *s, struct str edge, const struct api_unreach
     struct str key = store_job_of(t)->text;
     struct unreachable_job *job = (struct unreachable_job *)map_find(&s->edges->unreachable, key);
     if (!job && map_count(&s->edges->unreachable) == MAX_JOBS) return;
-    if (!job) {
-        job = xcalloc(1, sizeof(*job) + key.n + 1);
-        map_add(&s->edges->unreachable, &job->by_key, (struct str){ memcpy(job->key, key.p, key.n), key.n });
-    }
+    if (!job) job = map_add_new(&s->edges->unreachable, key, sizeof(*job));
     job->reported_ms = s->mono_ms;
 
     const char *advice = "There is no response: the agent is down, or a firewall blocks the ports of tasks.";
@@ -43,23 +39,17 @@ void unreachable_ports_note(struct sched *s, const struct api_edge_request *requ
         note_port(s, request->edge->name, &request->unreachable_ports[i]);
 }
 
-static void forget_job(struct sched *s, struct map_link *job)
-{
-    map_remove(&s->edges->unreachable, job);
-    free(job);
-}
-
 void unreachable_ports_expire(struct sched *s)
 {
     for (struct map_link *l = s->edges->unreachable.first, *next; l; l = next) {
         next = l->next;
         if (s->edges->contacts.first && s->mono_ms - ((struct unreachable_job *)l)->reported_ms < EXPIRY_MS) continue;
         problem_end(s, PROBLEM_JOB_UNREACHABLE, l->key);
-        forget_job(s, l);
+        map_delete(&s->edges->unreachable, l);
     }
 }
 
 void unreachable_ports_release(struct sched *s)
 {
-    while (s->edges->unreachable.first) forget_job(s, s->edges->unreachable.first);
+    map_delete_all(&s->edges->unreachable);
 }

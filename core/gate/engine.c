@@ -314,8 +314,7 @@ static void try_later(struct sched *s, struct replacement *r, enum gate_verdict 
 
     /* The caller's message lasts only for this step. */
     if (r->wish.message.p == (const char *)r->message.data) return;
-    buf_reset(&r->message);
-    buf_add_str(&r->message, r->wish.message);
+    buf_set(&r->message, r->wish.message);
     r->wish.message = str_c(buf_cstr(&r->message));
 }
 

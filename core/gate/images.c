@@ -158,8 +158,7 @@ enum gate_verdict image_check(struct sched *s, struct replacement *r, struct str
 
     r->pull_has_failed = v == GATE_WAITS_FOR_LAUNCH;
     if (r->pull_has_failed) {
-        buf_reset(&r->pull_failure);
-        buf_add_str(&r->pull_failure, *ret_why);
+        buf_set(&r->pull_failure, *ret_why);
         r->pulls_ms = s->mono_ms + RETRY_MS;
     }
     return v;

@@ -41,8 +41,7 @@ static void on_read(struct sched *s, struct secret_request *r, const struct secr
     struct secrets_check *x = container_of(r, struct secrets_check, request);
     x->number = ++s->gate->n_reads;
     x->stamp = r->stamp;
-    buf_reset(&x->error);
-    buf_add_str(&x->error, result->error);
+    buf_set(&x->error, result->error);
 }
 
 static struct secrets_check *check_of(struct sched *s, struct config *config)

@@ -121,12 +121,11 @@ bool surge_request_ok(struct command *c, const struct api_task_config *task, con
     struct str value = metadata_value(metadata, n_metadata, STR(OPTION_SURGE));
     if (!value.p || str_eq(value, STR("0"))) return true;
     if (!option_positive(value) || option_positive(value) > LIMIT_SURGE)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "Metadata " OPTION_SURGE " must be an integer from 0 to %d (got \"%.*s\").", LIMIT_SURGE,
-                            STR_ARG(value));
+        return REJECT(c, "Metadata " OPTION_SURGE " must be an integer from 0 to %d (got \"%.*s\").", LIMIT_SURGE,
+                      STR_ARG(value));
 
     const char *obstacle = find_obstacle(task);
-    if (obstacle) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "update.surge %s.", obstacle);
+    if (obstacle) return REJECT(c, "update.surge %s.", obstacle);
     return command_group_ok(c, "Field \"update.surge\"");
 }
 

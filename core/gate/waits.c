@@ -59,8 +59,7 @@ static bool is_stuck(struct sched *s, const struct replacement *r, enum gate_ver
 
 static void set_text(struct replacement *r, struct str why)
 {
-    buf_reset(&r->obstacle);
-    buf_add_str(&r->obstacle, why);
+    buf_set(&r->obstacle, why);
     buf_reset(&r->why);
     buf_addf(&r->why, "cannot be stopped %s%s%s", verdict_texts[r->verdict], why.n ? " " : "", buf_cstr(&r->obstacle));
 }

@@ -18,7 +18,6 @@ struct warner {
     uint64_t ticket;
     struct fit_search search;
     struct sched_timer retry;
-    struct arena arena;
 };
 
 static bool is_surplus(const struct task *t, void *warner)
@@ -42,7 +41,7 @@ static enum slice check_next(struct sched *s, struct long_command *l)
         sched_timer_set(s, &x->retry, TIMER_NEEDS_NOTHING, GATE_ANSWER_MS, on_retry);
         return SLICE_WAITS;
     }
-    if (v == GATE_WAITS_FOR_LAUNCH) sample->warning = arena_str(&x->arena, why);
+    if (v == GATE_WAITS_FOR_LAUNCH) sample->warning = arena_str(&x->command.arena, why);
 
     /* Skip pinned instances, which have warnings of their own. Do not delay the response for offers. */
     struct fit_answer room;
@@ -53,8 +52,8 @@ static enum slice check_next(struct sched *s, struct long_command *l)
         enum room_status status = room_preview(s, &r, &x->search, &room);
         if (status == ROOM_UNTRIED) return SLICE_MORE;
         if (status == ROOM_MISSING)
-            sample->warning = arena_strf(&x->arena, "no agent can take the next task of %s/%d. %s",
-                                         job_key_text(r.config->api->job, &x->arena).p, r.instance,
+            sample->warning = arena_strf(&x->command.arena, "no agent can take the next task of %s/%d. %s",
+                                         job_key_text(r.config->api->job, &x->command.arena).p, r.instance,
                                          successor_describe(s, r.config, fit_describe_misfit(s, &room).p).p);
     }
     return ++x->at < x->n ? SLICE_MORE : SLICE_LAST;
@@ -73,8 +72,6 @@ static void release(struct sched *s, struct long_command *l)
     for (uint32_t i = 0; i < x->n; i++) config_unref(x->samples[i].config);
     sched_timer_cancel(s, &x->retry);
     fit_search_release(&x->search);
-    arena_release(&x->arena);
-    free(x);
 }
 
 void gate_warn(struct command *c, struct task_list tasks, struct config *successor, int32_t size)
@@ -91,7 +88,7 @@ void gate_warn(struct command *c, struct task_list tasks, struct config *success
 
     /* Omit the warnings if the scheduler is busy, instead of failing a call whose change has been made. */
     if (!x->n || c->response->response_code != API_RESPONSE_CODE_OK || !long_commands_have_room(c->s)) {
-        release(c->s, &x->command);
+        long_command_free(c->s, &x->command, &kind);
         return;
     }
     command_fix_revision(c);

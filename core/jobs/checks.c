@@ -85,7 +85,7 @@ bool task_accept(struct command *c, struct api_task_config *task, int32_t instan
     struct validation v = validation_for(c);
     if (!validate_task(&v, task, instance_count) ||
         !(job_exists(c->s, task->job) || validate_environment(&v, task->job)))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%.*s", STR_ARG(v.message));
+        return REJECT(c, "%.*s", STR_ARG(v.message));
 
     add_warnings(c, &v);
     docker_owner_keep(c, task);
@@ -104,7 +104,7 @@ struct api_job_configuration *job_accept(struct command *c, const struct api_job
     drop_marks(c, job->task_config);
     struct validation v = validation_for(c);
     if (!validate_job(&v, job)) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s%.*s", prefix, STR_ARG(v.message));
+        REJECT(c, "%s%.*s", prefix, STR_ARG(v.message));
         return NULL;
     }
     add_warnings(c, &v);
@@ -116,18 +116,16 @@ struct api_job_configuration *job_accept(struct command *c, const struct api_job
 struct config *config_accept(struct command *c, const struct api_task_config *task)
 {
     struct config *config = store_intern_config(c->s->store, task);
-    if (!config)
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The task configuration contains a union without a value.");
+    if (!config) REJECT(c, "The task configuration contains a union without a value.");
     return config;
 }
 
 bool job_is_known(struct command *c, const struct api_job_key *key)
 {
-    if (!job_key_valid(key))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "job must be a job key: role/environment/name.");
+    if (!job_key_valid(key)) return REJECT(c, "job must be a job key: role/environment/name.");
     if (!command_ready(c)) return false;
     return store_job(c->s->store, key) || store_job_versions(c->s->store, key).n ||
-           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s does not exist.", job_key_text(key, c->a).p);
+           REJECT(c, "Job %s does not exist.", job_key_text(key, c->a).p);
 }
 
 bool job_not_updating(struct command *c, const struct api_job_key *key)
@@ -163,8 +161,7 @@ bool audit_message_ok(struct command *c, struct str message)
 {
     size_t n = utf16_length(message);
     return n <= LIMIT_AUDIT_MESSAGE ||
-           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "message: must have at most %d characters (got %zu)",
-                        LIMIT_AUDIT_MESSAGE, n);
+           REJECT(c, "message: must have at most %d characters (got %zu)", LIMIT_AUDIT_MESSAGE, n);
 }
 
 bool job_is_settled(struct command *c, const struct api_job_key *key)
@@ -179,15 +176,13 @@ bool job_size_ok(struct command *c, int64_t instances)
 {
     int64_t max = c->s->config.max_tasks_per_job;
     return (instances >= 1 && instances <= max) ||
-           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Instance count must be between 1 and %lld inclusive.",
-                        (long long)max);
+           REJECT(c, "Instance count must be between 1 and %lld inclusive.", (long long)max);
 }
 
 bool job_is_new(struct command *c, const struct api_job_key *key)
 {
     struct str text = job_key_text(key, c->a);
-    return !job_exists(c->s, key) ||
-           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %.*s already exists", STR_ARG(text));
+    return !job_exists(c->s, key) || REJECT(c, "Job %.*s already exists", STR_ARG(text));
 }
 
 struct task_list job_active_tasks(struct sched *s, const struct api_job_key *key, const int32_t *ids, uint32_t n)

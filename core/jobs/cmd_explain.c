@@ -81,7 +81,7 @@ void cmd_explain(struct command *c)
     const struct task *t = args->task_id.p ? store_task(c->s->store, args->task_id) : NULL;
     if (!command_ready(c) || !long_command_room(c)) return;
     if (!keys_agree(args, t))
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "description, job and taskId must name the same job.");
+        REJECT(c, "description, job and taskId must name the same job.");
     else if (args->description)
         explain_description(c, args->description);
     else if (args->job)
@@ -89,7 +89,5 @@ void cmd_explain(struct command *c)
     else if (t)
         explain_task(c, t);
     else
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     args->task_id.p ? "There is no task with this id"
-                                     : "One of taskId, job and description is required");
+        REJECT(c, args->task_id.p ? "There is no task with this id" : "One of taskId, job and description is required");
 }

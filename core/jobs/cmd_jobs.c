@@ -67,8 +67,7 @@ void cmd_create_job(struct command *c)
     struct api_job_configuration *job = job_accept(c, args->description, "");
     if (!job) return;
     if (job->cron_schedule.p) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "Cron jobs may only be created/updated by calling scheduleCronJob.");
+        REJECT(c, "Cron jobs may only be created/updated by calling scheduleCronJob.");
         return;
     }
     if (!job_can_be_placed(c, job)) return;
@@ -115,31 +114,30 @@ void cmd_add_instances(struct command *c)
     const struct api_job_key *key = args->key ? args->key->job_key : NULL;
     if (!command_key_ok(c, key)) return;
     if (args->count <= 0) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Instance count must be positive.");
+        REJECT(c, "Instance count must be positive.");
         return;
     }
     if (!command_ready(c)) return;
     if (store_cron_job(c->s->store, key)) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Instances may not be added to cron jobs.");
+        REJECT(c, "Instances may not be added to cron jobs.");
         return;
     }
     if (!job_may_change(c, key) || !job_is_counted(c, key)) return;
     const struct job *job = store_job(c->s->store, key);
     const struct task *like = job ? store_job_instance(job, args->key->instance_id) : NULL;
     if (!like || !status_in(like->status, TASKS_ACTIVE)) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "No active task found for a given instance ID.");
+        REJECT(c, "No active task found for a given instance ID.");
         return;
     }
     if (job->n_extra) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "The next instance IDs are in use by extra instances (update.surge). Scale the job instead.");
+        REJECT(c, "The next instance IDs are in use by extra instances (update.surge). Scale the job instead.");
         return;
     }
     int32_t last = store_job_last_instance(job);
     struct api_range ids = { .first = last, .last = last > INT32_MAX - args->count ? last : last + args->count };
     if (!job_may_grow(c, job, like->config, args->count, ids)) return;
     if (last > INT32_MAX - args->count)
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The job has no more instance IDs.");
+        REJECT(c, "The job has no more instance IDs.");
     else
         grow_job(c, &(struct new_instances){ .config = like->config, .n = (uint32_t)args->count, .first = last + 1 });
 }
@@ -148,7 +146,6 @@ void cmd_add_instances(struct command *c)
 
 struct kill {
     struct long_command l;
-    struct arena arena;
     int32_t *ids; /* of the instances, in arena; none: all */
     uint32_t n_ids;
     struct str message;
@@ -222,10 +219,7 @@ static void kill_finish(struct command *c, struct long_command *l)
 static void kill_release(struct sched *s, struct long_command *l)
 {
     (void)s;
-    struct kill *k = (struct kill *)l;
-    drop_tasks(k);
-    arena_release(&k->arena);
-    free(k);
+    drop_tasks((struct kill *)l);
 }
 
 static const struct long_command_kind kill_kind = { kill_slice, kill_finish, kill_release };
@@ -233,7 +227,7 @@ static const struct long_command_kind kill_kind = { kill_slice, kill_finish, kil
 static struct kill *kill_new(const struct api_job_key *key, const char *cause)
 {
     struct kill *k = xcalloc(1, sizeof(*k));
-    k->l.job = thrift_clone(&api_job_key_desc, key, &k->arena);
+    k->l.job = thrift_clone(&api_job_key_desc, key, &k->l.arena);
     k->cause = cause;
     return k;
 }
@@ -242,7 +236,7 @@ void job_kill(struct sched *s, const struct api_job_key *key, struct str message
               enum api_stop_cause planned)
 {
     struct kill *k = kill_new(key, cause);
-    k->message = arena_str(&k->arena, message);
+    k->message = arena_str(&k->l.arena, message);
     if (planned) THRIFT_SET(&k->stop, cause, planned);
     long_command_queue(s, &k->l, &kill_kind);
 }
@@ -266,9 +260,8 @@ void job_kill_instances(struct command *c, const struct api_job_key *key, const 
     size_t n_tasks = job ? job->n_tasks - job->n_terminal : 0;
     if (n && n < n_tasks) n_tasks = n;
     if (message.n > LIMIT_AUDIT_MESSAGE && n_tasks * message.n > LIMIT_KILL_MESSAGES_BYTES) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "message: must have at most %u bytes for all tasks together (got %u for each of %zu)",
-                     LIMIT_KILL_MESSAGES_BYTES, message.n, n_tasks);
+        REJECT(c, "message: must have at most %u bytes for all tasks together (got %u for each of %zu)",
+               LIMIT_KILL_MESSAGES_BYTES, message.n, n_tasks);
         return;
     }
     if (!long_command_fits(c, n_tasks * message.n)) return; /* each task stores the message */
@@ -276,10 +269,11 @@ void job_kill_instances(struct command *c, const struct api_job_key *key, const 
 
     struct kill *k = kill_new(key, "kill-tasks");
     k->scope = scope;
-    k->ids = ARENA_ARRAY(&k->arena, int32_t, n);
+    k->ids = ARENA_ARRAY(&k->l.arena, int32_t, n);
     for (; k->n_ids < n; k->n_ids++) k->ids[k->n_ids] = ids[k->n_ids];
     struct str user = command_user(c);
-    k->message = arena_strf(&k->arena, "Killed by %.*s%s%.*s", STR_ARG(user), message.p ? ".\n" : "", STR_ARG(message));
+    k->message =
+        arena_strf(&k->l.arena, "Killed by %.*s%s%.*s", STR_ARG(user), message.p ? ".\n" : "", STR_ARG(message));
     version_settle(c->s, k->l.job);
     record_kill_begins(c->s, k->l.job, scope);
     long_command_start(c, &k->l, &kill_kind);
@@ -327,7 +321,6 @@ void cmd_kill_tasks(struct command *c)
 
 struct restart {
     struct long_command l;
-    struct arena arena;
     struct str message;
     struct str *ids; /* of the tasks, in arena */
     uint32_t n, at;
@@ -358,14 +351,7 @@ static void restart_finish(struct command *c, struct long_command *l)
     gate_warn(c, tasks, NULL, INT32_MAX);
 }
 
-static void restart_release(struct sched *s, struct long_command *l)
-{
-    (void)s;
-    arena_release(&((struct restart *)l)->arena);
-    free(l);
-}
-
-static const struct long_command_kind restart_kind = { restart_slice, restart_finish, restart_release };
+static const struct long_command_kind restart_kind = { restart_slice, restart_finish, NULL };
 
 void cmd_restart_shards(struct command *c)
 {
@@ -378,7 +364,7 @@ void cmd_restart_shards(struct command *c)
     if (!job_may_change(c, args->job)) return;
     struct task_list l = job_active_tasks(c->s, args->job, args->shard_ids, args->n_shard_ids);
     if (l.n != args->n_shard_ids) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Not all requested shards are active.");
+        REJECT(c, "Not all requested shards are active.");
         return;
     }
 
@@ -392,11 +378,11 @@ void cmd_restart_shards(struct command *c)
     }
     struct str user = command_user(c);
     struct restart *r = xcalloc(1, sizeof(*r));
-    r->l.job = thrift_clone(&api_job_key_desc, args->job, &r->arena);
-    r->message = arena_strf(&r->arena, "Restarted by %.*s", STR_ARG(user));
+    r->l.job = thrift_clone(&api_job_key_desc, args->job, &r->l.arena);
+    r->message = arena_strf(&r->l.arena, "Restarted by %.*s", STR_ARG(user));
     r->n = l.n;
-    r->ids = ARENA_ARRAY(&r->arena, struct str, l.n);
-    for (uint32_t i = 0; i < l.n; i++) r->ids[i] = arena_str(&r->arena, l.v[i]->id);
+    r->ids = ARENA_ARRAY(&r->l.arena, struct str, l.n);
+    for (uint32_t i = 0; i < l.n; i++) r->ids[i] = arena_str(&r->l.arena, l.v[i]->id);
     long_command_start(c, &r->l, &restart_kind);
 }
 

@@ -29,7 +29,6 @@ void cmd_force_task_state(struct command *c)
 /* Ended tasks are compared with the query a few at a time: all of them if it names none. */
 struct prune {
     struct long_command l;
-    struct arena arena;
     struct api_task_query *query; /* in arena; its task ids are those that are being compared */
     struct task_ids {
         const struct str *v;
@@ -87,10 +86,7 @@ static void prune_finish(struct command *c, struct long_command *l)
 
 static void prune_release(struct sched *s, struct long_command *l)
 {
-    struct prune *p = (struct prune *)l;
-    store_walk_end(s->store, &p->walk);
-    arena_release(&p->arena);
-    free(p);
+    store_walk_end(s->store, &((struct prune *)l)->walk);
 }
 
 static const struct long_command_kind prune_kind = { prune_slice, prune_finish, prune_release };
@@ -123,8 +119,8 @@ void cmd_prune_tasks(struct command *c)
     }
     if (command_is_dry(c, "delete the terminal tasks that match.")) return;
     struct prune *p = xcalloc(1, sizeof(*p));
-    p->query = thrift_clone(&api_task_query_desc, sent, &p->arena);
-    thrift_normalize(&api_task_query_desc, p->query, &p->arena);
+    p->query = thrift_clone(&api_task_query_desc, sent, &p->l.arena);
+    thrift_normalize(&api_task_query_desc, p->query, &p->l.arena);
     p->query->offset = p->query->limit = 0;
     p->named = (struct task_ids){ .v = p->query->task_ids, .n = p->query->n_task_ids };
     p->statuses = statuses & TASKS_TERMINAL;
@@ -144,7 +140,7 @@ void cmd_trigger_explicit_task_reconciliation(struct command *c)
         return;
     }
     if (settings->has_batch_size && settings->batch_size <= 0 && !c->ev->command.lenient_isset) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Batch size must be greater than zero.");
+        REJECT(c, "Batch size must be greater than zero.");
         return;
     }
     if (!command_ready(c) || command_is_dry(c, "ask Mesos about all tasks.")) return;

@@ -4,8 +4,6 @@
 #include "core/thrift/task_backup.h"
 #include "core/volumes/volumes.h"
 
-#define WARN(c, ...) command_warn(c, arena_strf((c)->a, __VA_ARGS__))
-
 enum { MAX_JOBS_COMPARED = 50, MAX_JOBS_NAMED = 3 };
 
 /* ---------------- sizes ---------------- */

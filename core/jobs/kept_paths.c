@@ -124,8 +124,7 @@ static struct api_task_config *with_storage(const struct api_task_config *task, 
     struct api_task_config *copy = thrift_clone(&api_task_config_desc, task, a);
     copy->executor_config = ARENA_NEW(a, struct api_executor_config);
     copy->executor_config->name = COMMAND_EXECUTOR_V2;
-    copy->executor_config->data = long_str(arena_str(a, str_c(buf_cstr(&json))));
-    buf_release(&json);
+    copy->executor_config->data = long_str(buf_take(&json, a));
     return jobspec_check_task(copy, &(struct jobspec_report){ .arena = a }) ? copy : NULL;
 }
 
@@ -154,14 +153,13 @@ static bool report_loss(struct command *c, const struct api_job_key *job, struct
 {
     const char *name = job_key_text(job, c->a).p;
     if (is_accepted) {
-        command_warn(c, arena_strf(c->a, "job %s no longer has the files of %s at %.*s; none is deleted", name, owner,
-                                   STR_ARG(path)));
+        WARN(c, "job %s no longer has the files of %s at %.*s; none is deleted", name, owner, STR_ARG(path));
         return true;
     }
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "Job %s would start without its files at %.*s, where it has had %s. Keep that mount, or "
-                        "confirm with 'aurora job run --start-empty', which deletes nothing.",
-                        name, STR_ARG(path), owner);
+    return REJECT(c,
+                  "Job %s would start without its files at %.*s, where it has had %s. Keep that mount, or "
+                  "confirm with 'aurora job run --start-empty', which deletes nothing.",
+                  name, STR_ARG(path), owner);
 }
 
 static bool volumes_admit(struct command *c, const struct launch_plan *plan, enum path_terms terms)
@@ -226,11 +224,11 @@ bool kept_paths_admit_successor(struct command *c, const struct api_task_config 
     if (!task_data_mb(task) || store_first_job_volume(store, task->job) || !v || !is_current(store, v)) return true;
 
     const char *name = job_key_text(task->job, c->a).p, *old = job_key_text(left, c->a).p;
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "Job %s would start with an empty volume, while %s, which has one, has left the file. If it "
-                        "was renamed, keep the old name, or run 'aurora volume export --stop %s/0 DATA' and 'aurora "
-                        "volume import --job-file FILE %s/0 DATA'. Otherwise confirm with --start-empty.",
-                        name, old, old, name);
+    return REJECT(c,
+                  "Job %s would start with an empty volume, while %s, which has one, has left the file. If it "
+                  "was renamed, keep the old name, or run 'aurora volume export --stop %s/0 DATA' and 'aurora "
+                  "volume import --job-file FILE %s/0 DATA'. Otherwise confirm with --start-empty.",
+                  name, old, old, name);
 }
 
 static bool has_kept_paths(const struct store *store, const struct api_job_key *job)

@@ -27,19 +27,19 @@ bool per_agent_mode_ok(struct command *c, const struct api_task_config *task)
 
     bool is_running = is_per_agent || (j && job_present(j));
     if (!is_running) return true;
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "Job %s cannot change between \"instances\": \"per agent\" and a number while it is running. "
-                        "Stop it first, or use another name.",
-                        job_key_text(task->job, c->a).p);
+    return REJECT(c,
+                  "Job %s cannot change between \"instances\": \"per agent\" and a number while it is running. "
+                  "Stop it first, or use another name.",
+                  job_key_text(task->job, c->a).p);
 }
 
 bool job_is_counted(struct command *c, const struct api_job_key *key)
 {
     return !store_job(c->s->store, key) || !record_load(c->s, key, c->a)->per_agent ||
-           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "Job %s has one instance per agent, so instances cannot be added, killed or scaled. Change "
-                        "\"where\", drain the agent, restart the instance, or stop the whole job.",
-                        job_key_text(key, c->a).p);
+           REJECT(c,
+                  "Job %s has one instance per agent, so instances cannot be added, killed or scaled. Change "
+                  "\"where\", drain the agent, restart the instance, or stop the whole job.",
+                  job_key_text(key, c->a).p);
 }
 
 bool per_agent_kill_ok(struct command *c, const struct api_job_key *key, const int32_t *ids, uint32_t n)
@@ -74,9 +74,8 @@ void per_agent_deploy(struct command *c, const struct api_task_config *task, con
 
     int64_t size = (int64_t)missing + job_size(c->s, store_job(c->s->store, task->job));
     if (size > c->s->config.max_tasks_per_job) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "A job may have at most %lld instances (-max_tasks_per_job), but %lld agents are eligible.",
-                     (long long)c->s->config.max_tasks_per_job, (long long)size);
+        REJECT(c, "A job may have at most %lld instances (-max_tasks_per_job), but %lld agents are eligible.",
+               (long long)c->s->config.max_tasks_per_job, (long long)size);
         return;
     }
 

@@ -25,7 +25,6 @@ struct preview {
     int32_t last_stopped;      /* on the agent that is being examined */
     struct aggregate siblings; /* for limit constraints: the tasks that remain, and the places found so far */
     struct buf last_host;
-    struct arena arena;
 };
 
 /* ---------------- counting places ---------------- */
@@ -105,7 +104,7 @@ static void warn_of_missing_extra(struct command *c, const struct preview *x, co
     const char *result = "the update will wait, unless it has --even-if-blocked";
     if (x->change.is_default) result = "the update will go on without one, and the job will be short of instances";
     if (x->change.is_restart) result = "the restart will go on without one, and the job will be short of instances";
-    command_warn(c, arena_strf(c->a, "update.surge: %s for an extra instance, so %s", what_it_lacks, result));
+    WARN(c, "update.surge: %s for an extra instance, so %s", what_it_lacks, result);
 }
 
 /* The extra gives its place up only while another instance is available: core/gate/surge.h. */
@@ -117,10 +116,10 @@ static void warn_of_shared_place(struct command *c, const struct preview *x, int
     if (x->change.is_default ||
         (j && job_has_available(c->s, j, TASK_EXTRA_AND_ANOTHER - x->change.extras - x->change.added, -1)))
         result = "The extra will stop first, and the job will be one instance short";
-    command_warn(c, arena_strf(c->a,
-                               "update.surge: the next task of instance %d fits only in the place of an extra "
-                               "instance. %s",
-                               instance, result));
+    WARN(c,
+         "update.surge: the next task of instance %d fits only in the place of an extra "
+         "instance. %s",
+         instance, result);
 }
 
 /* The instance stops, and its successor takes a place. Removals go early if it needs theirs. */
@@ -184,9 +183,9 @@ static void release_preview(struct sched *s, struct long_command *l)
     config_unref(x->change.config);
     aggregate_release(&x->siblings);
     buf_release(&x->last_host);
-    arena_release(&x->arena);
-    free(x);
 }
+
+static const struct long_command_kind kind = { examine_next_agents, finish_preview, release_preview };
 
 static struct preview *new_preview(struct sched *s, struct surge_change change)
 {
@@ -195,8 +194,8 @@ static struct preview *new_preview(struct sched *s, struct surge_change change)
     x->change = change;
     x->change.config = config_ref(change.config);
     x->change.replaced = (struct task_list){ 0 };
-    x->ids = ARENA_ARRAY(&x->arena, int32_t, change.replaced.n);
-    x->freed = ARENA_ARRAY(&x->arena, int32_t, change.replaced.n);
+    x->ids = ARENA_ARRAY(&x->command.arena, int32_t, change.replaced.n);
+    x->freed = ARENA_ARRAY(&x->command.arena, int32_t, change.replaced.n);
     for (; x->n < change.replaced.n; x->n++) {
         x->ids[x->n] = change.replaced.v[x->n]->instance_id;
         x->freed[x->n] = 1;
@@ -209,7 +208,6 @@ static struct preview *new_preview(struct sched *s, struct surge_change change)
 
 void surge_preview(struct command *c, struct surge_change change)
 {
-    static const struct long_command_kind kind = { examine_next_agents, finish_preview, release_preview };
     if (!long_commands_have_room(c->s)) return;
     command_fix_revision(c);
     long_command_start(c, &new_preview(c->s, change)->command, &kind);
@@ -219,6 +217,6 @@ bool surge_keeps_size(struct sched *s, struct surge_change change)
 {
     struct preview *x = new_preview(s, change);
     bool keeps_size = examine_next_agents(s, &x->command) == SLICE_LAST && has_enough_places(x);
-    release_preview(s, &x->command);
+    long_command_free(s, &x->command, &kind);
     return keeps_size;
 }

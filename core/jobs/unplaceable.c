@@ -9,7 +9,6 @@
 
 #include <inttypes.h>
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 #define NEVER "The job could never start on this server"
 
 /* With more hosts than this, the check is left out, so that it takes constant time. */

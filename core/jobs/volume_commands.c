@@ -15,8 +15,6 @@
 #include "core/volumes/volume_use.h"
 #include "core/volumes/volumes.h"
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
-
 /* ---------------- jobs with `data` ---------------- */
 
 bool data_accept(struct command *c, const struct api_task_config *task)
@@ -51,9 +49,8 @@ static void warn_of_limit(struct command *c, const struct launch_plan *plan)
     for (uint32_t i = 0; i < storage_count(plan); i++) {
         struct api_job_key key = directory_key_at(plan, i);
         if (directory_fits(c->s->store, &key)) continue;
-        command_warn(c, arena_strf(c->a,
-                                   "the cluster has %d shared directories, so \"%.*s\" is neither listed nor backed up",
-                                   LIMIT_SHARED_DIRECTORIES, STR_ARG(key.name)));
+        WARN(c, "the cluster has %d shared directories, so \"%.*s\" is neither listed nor backed up",
+             LIMIT_SHARED_DIRECTORIES, STR_ARG(key.name));
     }
 }
 
@@ -199,16 +196,14 @@ static void warn_of_deletion(struct command *c, const struct api_persistent_volu
     const struct api_persistent_volume *spare = v;
     while ((spare = store_next_volume(store, VOLUMES_OF_INSTANCE, spare))) {
         if (!volume_is_kept(spare) || spare->incomplete) continue;
-        command_warn(c, arena_strf(c->a,
-                                   "this is the current volume of instance %d, which then gets the spare %.*s, "
-                                   "without what was written since",
-                                   v->instance, STR_ARG(spare->id)));
+        WARN(c,
+             "this is the current volume of instance %d, which then gets the spare %.*s, "
+             "without what was written since",
+             v->instance, STR_ARG(spare->id));
         return;
     }
     if (!store_volume_is_idle(store, v))
-        command_warn(
-            c, arena_strf(c->a, "the job still uses this volume: the next task of instance %d starts without its data",
-                          v->instance));
+        WARN(c, "the job still uses this volume: the next task of instance %d starts without its data", v->instance);
 }
 
 /* The volume that a call gives up. Returns NULL, with the response, if that cannot be done now or has been done. */
@@ -258,13 +253,13 @@ void cmd_delete_volume(struct command *c)
     if (command_is_dry(c, "delete the volume of instance %d on %.*s, with its data.", v->instance, STR_ARG(v->host)))
         return;
     if (volume_has_other_role(c->s, v))
-        command_warn(c, arena_strf(c->a, "the data stays on %.*s until the scheduler runs with -mesos_role=%.*s again",
-                                   STR_ARG(v->host), STR_ARG(v->mesos_role)));
+        WARN(c, "the data stays on %.*s until the scheduler runs with -mesos_role=%.*s again", STR_ARG(v->host),
+             STR_ARG(v->mesos_role));
     else if (v->inferred)
-        command_warn(c, arena_strf(c->a,
-                                   "the data stays on %.*s, because the volume's id is unknown; delete it again when "
-                                   "the agent has offered it",
-                                   STR_ARG(v->host)));
+        WARN(c,
+             "the data stays on %.*s, because the volume's id is unknown; delete it again when "
+             "the agent has offered it",
+             STR_ARG(v->host));
     const struct task *user = volume_user(c->s->store, v);
     if (user) task_give_up(c->s, user, STR("Its volume was deleted."));
 

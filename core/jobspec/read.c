@@ -177,8 +177,8 @@ static const struct node *parse_file(struct str bytes, struct bindings *b, struc
     uint32_t line = 0;
     buf_add_str(&content, bytes);
     const char *at, *why = textfile_decode(&content, &line);
-    bool ok = why ? report_error(report, NULL, "line %u: %s", line, why)
-                  : make_json((struct str){ buf_cstr(&content), (uint32_t)content.len }, b, text, report);
+    bool ok =
+        why ? report_error(report, NULL, "line %u: %s", line, why) : make_json(buf_str(&content), b, text, report);
     buf_release(&content);
     if (!ok) return NULL;
 

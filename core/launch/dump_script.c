@@ -257,7 +257,6 @@ const struct api_task_config *dump_loader_config(const struct launch_plan *plan,
 
     struct buf json = { 0 };
     json_write(&json, &api_command_task_desc, &command, JSON_PLAIN);
-    task->executor_config->data = long_str(arena_str(a, str_c(buf_cstr(&json))));
-    buf_release(&json);
+    task->executor_config->data = long_str(buf_take(&json, a));
     return task;
 }

@@ -188,7 +188,7 @@ static void add_with_variables(struct buf *out, const struct launch_plan *plan, 
 static struct str finish_with(struct buf *script, struct buf *last, const struct launch_plan *plan,
                               const struct launch_process *process, bool exports, struct arena *a)
 {
-    struct str rest = { buf_cstr(last), (uint32_t)last->len };
+    struct str rest = buf_str(last);
     if (exports)
         add_with_variables(script, plan, process, rest, a);
     else

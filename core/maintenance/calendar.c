@@ -11,18 +11,11 @@ struct announcement {
     struct map_link by_host; /* first member */
     int64_t start_ms;
     int64_t heard_ms; /* monotonic clock */
-    char host[];
 };
-
-static void forget_host(struct map *hosts, struct map_link *entry)
-{
-    map_remove(hosts, entry);
-    free(entry);
-}
 
 static void expire_before(struct map *hosts, int64_t mono_ms)
 {
-    while (hosts->first && ((struct announcement *)hosts->first)->heard_ms < mono_ms) forget_host(hosts, hosts->first);
+    while (hosts->first && ((struct announcement *)hosts->first)->heard_ms < mono_ms) map_delete(hosts, hosts->first);
 }
 
 /* A negative start means that the host has no maintenance. */
@@ -30,14 +23,12 @@ static void note_host(struct sched *s, struct str host, int64_t start_ms)
 {
     struct map *hosts = &s->maintenance_calendar;
     struct map_link *known = hosts->first ? map_find(hosts, host) : NULL;
-    if (known) forget_host(hosts, known);
+    if (known) map_delete(hosts, known);
     if (start_ms < 0 || !host.p) return;
 
-    struct announcement *entry = xcalloc(1, sizeof(*entry) + host.n);
-    memcpy(entry->host, host.p, host.n);
+    struct announcement *entry = map_add_new(hosts, host, sizeof(*entry));
     entry->start_ms = start_ms;
     entry->heard_ms = s->mono_ms;
-    map_add(hosts, &entry->by_host, (struct str){ entry->host, host.n });
 }
 
 void calendar_note_offer(struct sched *s, const struct offer *o)
@@ -69,7 +60,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 
 static void release(struct sched *s)
 {
-    expire_before(&s->maintenance_calendar, INT64_MAX);
+    map_delete_all(&s->maintenance_calendar);
 }
 
 const struct sched_feature maintenance_calendar_feature = { .release = release, .on_event = on_event };

@@ -19,7 +19,6 @@ struct host_method {
 
 struct host_command {
     struct long_command l;
-    struct arena arena;
     const struct host_method *method;
     const struct api_hosts *hosts;                       /* in arena, in storage form */
     struct api_host_maintenance_request *request;        /* to drain; for each host with its name */
@@ -106,7 +105,7 @@ static enum slice next_hosts(struct sched *s, struct long_command *l)
         h->statuses[h->n_statuses++] =
             (struct api_host_status){ .host = host, .has_mode = true, .mode = store_host(s->store, host)->mode };
         if (!h->method->change)
-            h->statuses[h->n_statuses - 1].waiting_for = maintenance_waiting_for(s, host, &h->arena);
+            h->statuses[h->n_statuses - 1].waiting_for = maintenance_waiting_for(s, host, &h->l.arena);
     }
     return h->at < h->hosts->n_host_names ? SLICE_MORE : SLICE_LAST;
 }
@@ -137,14 +136,7 @@ static void finish(struct command *c, struct long_command *l)
     if (h->request && (h->request->timeout_secs <= 0 || h->method->warns)) warn_of_successors(c, h->hosts);
 }
 
-static void release(struct sched *s, struct long_command *l)
-{
-    (void)s;
-    arena_release(&((struct host_command *)l)->arena);
-    free(l);
-}
-
-static const struct long_command_kind host_command_kind = { next_hosts, finish, release };
+static const struct long_command_kind host_command_kind = { next_hosts, finish, NULL };
 
 static void warn_of_directories(struct command *c, const struct api_hosts *hosts)
 {
@@ -160,10 +152,10 @@ static void warn_of_directories(struct command *c, const struct api_hosts *hosts
             command_warn(c, STR("further shared directories stay; 'aurora volume list --shared' shows all"));
             return;
         }
-        command_warn(c, arena_strf(c->a,
-                                   "the shared directory %s is only on %.*s, and stays there; its jobs cannot run "
-                                   "elsewhere until 'aurora-setup remove-agent' moves it",
-                                   job_key_text(d->key, c->a).p, STR_ARG(host)));
+        WARN(c,
+             "the shared directory %s is only on %.*s, and stays there; its jobs cannot run "
+             "elsewhere until 'aurora-setup remove-agent' moves it",
+             job_key_text(d->key, c->a).p, STR_ARG(host));
     }
 }
 
@@ -183,13 +175,13 @@ static void run_with_consent(struct command *c, const struct host_method *m, con
         return;
     }
     struct host_command *h = xcalloc(1, sizeof(*h));
-    struct api_hosts *hosts = thrift_clone(&api_hosts_desc, sent, &h->arena);
-    thrift_normalize(&api_hosts_desc, hosts, &h->arena);
+    struct api_hosts *hosts = thrift_clone(&api_hosts_desc, sent, &h->l.arena);
+    thrift_normalize(&api_hosts_desc, hosts, &h->l.arena);
     h->method = m;
     h->hosts = hosts;
-    if (request) h->request = thrift_clone(&api_host_maintenance_request_desc, request, &h->arena);
-    if (consented) h->consented = thrift_clone(&api_pinned_instances_result_desc, consented, &h->arena);
-    h->statuses = ARENA_ARRAY(&h->arena, struct api_host_status, hosts->n_host_names);
+    if (request) h->request = thrift_clone(&api_host_maintenance_request_desc, request, &h->l.arena);
+    if (consented) h->consented = thrift_clone(&api_pinned_instances_result_desc, consented, &h->l.arena);
+    h->statuses = ARENA_ARRAY(&h->l.arena, struct api_host_status, hosts->n_host_names);
     long_command_start(c, &h->l, &host_command_kind);
 }
 
@@ -231,12 +223,11 @@ void cmd_drain_hosts(struct command *c)
 static bool drain_is_complete(struct command *c, const struct api_sla_drain_hosts_args *args)
 {
     const struct api_sla_policy *p = args->default_sla_policy;
-    if (!sla_policy_complete(p))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "A complete default SLA policy is required.");
+    if (!sla_policy_complete(p)) return REJECT(c, "A complete default SLA policy is required.");
     const struct api_coordinator_sla_policy *coordinator = p->coordinator_sla_policy;
     if (coordinator && coordinator->coordinator_url.n + coordinator->status_key.n > LIMIT_COORDINATOR_BYTES)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The default SLA policy is too long.");
-    return args->has_timeout_secs || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "A timeout is required.");
+        return REJECT(c, "The default SLA policy is too long.");
+    return args->has_timeout_secs || REJECT(c, "A timeout is required.");
 }
 
 /* Whether the drain stops an instance that fits nowhere else. */

@@ -45,7 +45,6 @@ struct draining_host {
     bool has_others;     /* at that visit it had tasks that leave later */
     bool is_due;         /* in the list maintenance.due */
     struct draining_host *prev, *next, *prev_of_drain, *next_of_drain;
-    char name[];
 };
 
 struct maintenance {
@@ -307,13 +306,11 @@ static void forget_host(struct sched *s, struct draining_host *h)
     sched_timer_cancel(s, &h->deadline);
     if (d->unplanned == h) d->unplanned = h->next_of_drain;
     DL_DELETE2(d->hosts, h, prev_of_drain, next_of_drain);
-    map_remove(&m->hosts, &h->by_name);
-    free(h);
+    map_delete(&m->hosts, h);
     if (d->hosts) return;
 
     void_plan(s, d);
-    map_remove(&m->drains, &d->by_time);
-    free(d);
+    map_delete(&m->drains, d);
 }
 
 /* The other hosts need another plan if this one leaves their drain with its tasks. */
@@ -345,9 +342,7 @@ static void start(struct sched *s, struct str host)
     if (h) leave_drain(s, h);
 
     const struct api_host_maintenance_request *request = store_maintenance(s->store, host);
-    h = xcalloc(1, sizeof(*h) + host.n + 1);
-    memcpy(h->name, host.p, host.n);
-    map_add(&m->hosts, &h->by_name, (struct str){ h->name, host.n });
+    h = map_add_new(&m->hosts, host, sizeof(*h));
     h->deadline_ms = s->mono_ms + time_left_ms(s, request);
     h->drain = drain_since(m, request ? request->created_timestamp_ms : 0);
     DL_APPEND2(h->drain->hosts, h, prev_of_drain, next_of_drain);

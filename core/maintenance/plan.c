@@ -240,8 +240,7 @@ static void try_host(struct sched *s, struct drain_plan *plan, const struct api_
     struct points p = points_of(s, plan, &a, target);
     if (search->best_host.len && points_cmp(&p, &search->best) >= 0) return;
     search->best = p;
-    buf_reset(&search->best_host);
-    buf_add_str(&search->best_host, host->host);
+    buf_set(&search->best_host, host->host);
     if (points_none(&p)) search->n_unseen = 0;
 }
 

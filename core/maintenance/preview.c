@@ -21,8 +21,7 @@ struct lasting_extras {
 };
 
 struct preview {
-    struct long_command command; /* first member */
-    struct arena arena;
+    struct long_command command;                /* first member */
     struct api_get_pinned_instances_args *args; /* in storage form, so the hosts are sorted as in a drain */
     uint32_t n_added;                           /* of them */
     struct drain_plan *plan;
@@ -49,7 +48,7 @@ static struct usage *lasting_in_role(struct preview *x, const struct leaving_gro
 {
     struct str role = g->config->api->job->role;
     struct lasting_extras *e = (struct lasting_extras *)map_find(&x->roles, role);
-    if (!e) map_add(&x->roles, &(e = ARENA_NEW(&x->arena, struct lasting_extras))->by_role, role);
+    if (!e) map_add(&x->roles, &(e = ARENA_NEW(&x->command.arena, struct lasting_extras))->by_role, role);
     return &e->usage;
 }
 
@@ -82,8 +81,10 @@ static void plan_pinned(struct preview *x, const struct leaving_group *g, const 
 
     /* --even-if-blocked states that instances stop without a successor. It says nothing about their data. */
     bool is_stated = p->blocks_drain && x->request->when_blocked == API_WHEN_BLOCKED_PROCEED;
-    const char *instance = arena_strf(&x->arena, "%s/%d", job_key_text(p->job, &x->arena).p, p->instance).p;
-    const char *cure = p->blocks_drain ? "" : arena_strf(&x->arena, " 'aurora volume move %s' moves both.", instance).p;
+    const char *instance =
+        arena_strf(&x->command.arena, "%s/%d", job_key_text(p->job, &x->command.arena).p, p->instance).p;
+    const char *cure =
+        p->blocks_drain ? "" : arena_strf(&x->command.arena, " 'aurora volume move %s' moves both.", instance).p;
     plan_add(&x->steps, is_stated ? API_PLAN_STEP_KIND_STOP : API_PLAN_STEP_KIND_HARM,
              "%s cannot move from %.*s%s: %s.%s", instance, STR_ARG(p->host),
              p->lacks_extra ? " at full size, and will be down while it moves" : ", and will be down", p->reason.p,
@@ -109,7 +110,8 @@ static void list_pinned(struct preview *x, const struct leaving_group *g, const 
 
 static void add_sentence(struct preview *x, const struct job *j, struct str *list, uint32_t *n, const char *predicate)
 {
-    if (*n < LIMIT_PINNED_INSTANCES) list[(*n)++] = arena_strf(&x->arena, "%.*s %s", STR_ARG(j->text), predicate);
+    if (*n < LIMIT_PINNED_INSTANCES)
+        list[(*n)++] = arena_strf(&x->command.arena, "%.*s %s", STR_ARG(j->text), predicate);
 }
 
 /* For a group whose instances can all move. */
@@ -266,19 +268,18 @@ static void release(struct sched *s, struct long_command *l)
     struct preview *x = container_of(l, struct preview, command);
     drain_plan_free(x->plan);
     table_release(&x->roles.table);
-    arena_release(&x->arena);
-    free(x);
 }
 
 static struct preview *preview_new(const struct api_get_pinned_instances_args *args)
 {
     struct preview *x = xcalloc(1, sizeof(*x));
-    x->args = thrift_clone(&api_get_pinned_instances_args_desc, args, &x->arena);
-    thrift_normalize(&api_get_pinned_instances_args_desc, x->args, &x->arena);
+    x->args = thrift_clone(&api_get_pinned_instances_args_desc, args, &x->command.arena);
+    thrift_normalize(&api_get_pinned_instances_args_desc, x->args, &x->command.arena);
     x->plan = drain_plan_new();
-    THRIFT_SET(&x->result, instances, ARENA_ARRAY(&x->arena, struct api_pinned_instance, LIMIT_PINNED_INSTANCES));
-    x->result.warnings = ARENA_ARRAY(&x->arena, struct str, LIMIT_PINNED_INSTANCES);
-    x->result.notes = ARENA_ARRAY(&x->arena, struct str, LIMIT_PINNED_INSTANCES);
+    THRIFT_SET(&x->result, instances,
+               ARENA_ARRAY(&x->command.arena, struct api_pinned_instance, LIMIT_PINNED_INSTANCES));
+    x->result.warnings = ARENA_ARRAY(&x->command.arena, struct str, LIMIT_PINNED_INSTANCES);
+    x->result.notes = ARENA_ARRAY(&x->command.arena, struct str, LIMIT_PINNED_INSTANCES);
     return x;
 }
 
@@ -296,9 +297,9 @@ void drain_preview(struct command *c, const struct api_hosts *hosts, const struc
 
     struct preview *x = preview_new(&(struct api_get_pinned_instances_args){
         .has_hosts = true, .n_hosts = hosts->n_host_names, .hosts = hosts->host_names });
-    x->steps = plan_begin(c, &x->arena);
-    x->hosts = thrift_clone(&api_hosts_desc, hosts, &x->arena);
-    x->request = thrift_clone(&api_host_maintenance_request_desc, request, &x->arena);
+    x->steps = plan_begin(c, &x->command.arena);
+    x->hosts = thrift_clone(&api_hosts_desc, hosts, &x->command.arena);
+    x->request = thrift_clone(&api_host_maintenance_request_desc, request, &x->command.arena);
     x->go_on = go_on;
     long_command_start(c, &x->command, &kind);
 }

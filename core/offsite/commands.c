@@ -11,8 +11,6 @@
 
 #include <assert.h>
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
-
 enum { LIST_LIMIT_MS = 50000, SHORT_ID_DIGITS = 8 };
 
 /* ---------------- checks ---------------- */
@@ -55,10 +53,10 @@ bool offsite_accepts_config(struct command *c, const struct api_task_config *tas
     if (offsite_mode(c->s) == OFFSITE_READ_ONLY)
         command_warn(c, STR("\"data.backup\" copies nothing, because this cluster only reads off-site copies"));
     if (offsite_mode(c->s) == OFFSITE_ON && p->mode == API_BACKUP_MODE_STOPPED)
-        command_warn(c, arena_strf(c->a,
-                                   "with \"while: stopped\", each backup (%s) stops the instance for as long as the "
-                                   "upload takes, up to %d min",
-                                   p->cron.p, (p->time_limit_secs + 59) / 60));
+        WARN(c,
+             "with \"while: stopped\", each backup (%s) stops the instance for as long as the "
+             "upload takes, up to %d min",
+             p->cron.p, (p->time_limit_secs + 59) / 60);
     return true;
 }
 
@@ -70,13 +68,12 @@ static bool could_export(struct command *c, const struct item *it, enum api_back
     struct transfer_request request = offsite_export_of(it, mode);
     if (!transfer_is_possible(c->s, &request, &refusal)) {
         if (refusal.kind == REFUSED_INVALID) return REJECT(c, "%.*s", STR_ARG(refusal.why));
-        command_warn(c, arena_strf(c->a, "the backup waits for up to 10 minutes: %.*s", STR_ARG(refusal.why)));
+        WARN(c, "the backup waits for up to 10 minutes: %.*s", STR_ARG(refusal.why));
     } else if (request.access == ACCESS_DUMP || request.access == ACCESS_STOP) {
         struct lock_claim dump = { .rank = LOCK_PLANNED, .scope = LOCK_DUMP, .key = it->api->job };
         struct str release = lock_forecast(c->s, dump);
         if (release.p && migration_awaits_itself(c, it->api->job)) return false;
-        if (release.p)
-            command_warn(c, arena_strf(c->a, "the backup waits for up to 10 minutes: %s is in progress", release.p));
+        if (release.p) WARN(c, "the backup waits for up to 10 minutes: %s is in progress", release.p);
     }
     return it->series.p || REJECT(c, "There is no such data. See 'aurora volume list'.");
 }
@@ -98,8 +95,7 @@ void cmd_backup_volume(struct command *c)
 
     const struct api_offsite_item *large = offsite_before_shrinkage(c->s, &it, c->a);
     if (large) {
-        command_warn(
-            c, arena_strf(c->a, "this confirms that the data has shrunk since the copy %.*s", STR_ARG(large->copy_id)));
+        WARN(c, "this confirms that the data has shrunk since the copy %.*s", STR_ARG(large->copy_id));
         offsite_forget_shrinkage(c->s, &it);
     }
 

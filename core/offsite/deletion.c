@@ -6,7 +6,6 @@
 #include "core/store/volume_records.h"
 #include "core/volumes/directories.h"
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 #define RUN_LIMIT_MS (5 * MINUTE_MS)
 
 enum { COPIES_PER_CALL = 200 };

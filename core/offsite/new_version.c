@@ -18,9 +18,8 @@ static const struct api_job_configuration *rehearse(struct command *dry, const s
     *ret_restarts = d.action == API_DEPLOY_ACTION_UPDATE;
     bool has_others = job->instance_count > 1 || record_load(dry->s, job->key, dry->a)->instances > 1;
     if (has_others && d.action != API_DEPLOY_ACTION_NONE)
-        command_fail(dry, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "A restore deploys only a job with one instance, since the others would keep their files. Run the "
-                     "file first, and then restore each instance.");
+        REJECT(dry, "A restore deploys only a job with one instance, since the others would keep their files. Run the "
+                    "file first, and then restore each instance.");
     else
         (void)deployment_execute(&d, dry);
     deployment_release(&d);
@@ -47,7 +46,7 @@ bool offsite_take_new_version(struct command *c, const struct api_job_configurat
 {
     /* Permissions are checked for the request's job. */
     if (r->instance == SHARED_DIRECTORY || !job_key_valid(description->key) || !job_key_eq(description->key, r->job))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "description.key must be job, without shared.");
+        return REJECT(c, "description.key must be job, without shared.");
 
     struct command dry = command_rehearsal(c);
     dry.deploys_whole_role = false;

@@ -17,7 +17,6 @@
 struct trouble {
     struct map_link by_key; /* first member */
     uint64_t sweep;
-    char key[]; /* the kind as one byte, and the subject */
 };
 
 static void report(struct sched *s, enum problem_kind kind, struct str subject, int64_t since_ms, struct str reason)
@@ -30,31 +29,24 @@ static void report(struct sched *s, enum problem_kind kind, struct str subject, 
     if (t)
         map_remove(&all->troubles, &t->by_key);
     else
-        t = xcalloc(1, sizeof(*t) + key.n + 1);
+        t = map_add_new(&all->troubles, key, sizeof(*t));
     t->sweep = all->sweeps;
-    map_add(&all->troubles, &t->by_key, (struct str){ memcpy(t->key, key.p, key.n), key.n });
     problem_set(s, kind, subject, since_ms, reason);
-}
-
-static void remove_first(struct map *troubles)
-{
-    struct map_link *first = troubles->first;
-    map_remove(troubles, first);
-    free(first);
 }
 
 bool offsite_end_next_problem(struct sched *s)
 {
     const struct trouble *t = (const struct trouble *)s->offsite->troubles.first;
     if (!t || t->sweep == s->offsite->sweeps) return false;
-    problem_end(s, (enum problem_kind)t->key[0], str_c(t->key + 1));
-    remove_first(&s->offsite->troubles);
+    const char *key = t->by_key.key.p;
+    problem_end(s, (enum problem_kind)key[0], str_c(key + 1));
+    map_delete(&s->offsite->troubles, s->offsite->troubles.first);
     return true;
 }
 
 void offsite_release_problems(struct offsite *all)
 {
-    while (all->troubles.first) remove_first(&all->troubles);
+    map_delete_all(&all->troubles);
 }
 
 /* When the item's backup becomes overdue. That depends only on the last success, so a backup that is never attempted is

@@ -41,8 +41,7 @@ static struct str place(struct offsite *all)
 
 static void set_key(struct buf *b, struct str key)
 {
-    buf_reset(b);
-    buf_add_str(b, key);
+    buf_set(b, key);
 }
 
 static void discover(struct sched *s, const struct api_job_key *job, int32_t instance)

@@ -69,7 +69,7 @@ void offsite_start_upgrade(struct command *c, struct lane *lane, struct transfer
     static const struct upgrade_hooks hooks = { .dump = dump, .send = send };
     if (!offsite_mode_ok(c, OFFSITE_ON)) return;
     if (!offsite_repository(c->s)->cluster_id.n) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "No backup has succeeded yet. See 'aurora volume list'.");
+        REJECT(c, "No backup has succeeded yet. See 'aurora volume list'.");
         return;
     }
 

@@ -11,7 +11,6 @@
 struct environment_lock {
     struct map_link by_name; /* first member */
     struct lock_claim *claims;
-    char name[];
 };
 
 static struct str environment_name(struct sched *s, const struct api_job_key *key)
@@ -84,9 +83,7 @@ static void add_claim(struct sched *s, struct lock_claim *c)
     c->lock = find_lock(s, c->key);
     if (!c->lock) {
         struct str name = environment_name(s, c->key);
-        c->lock = xcalloc(1, sizeof(*c->lock) + name.n);
-        memcpy(c->lock->name, name.p, name.n);
-        map_add(&s->operations->locks.environments, &c->lock->by_name, (struct str){ c->lock->name, name.n });
+        c->lock = map_add_new(&s->operations->locks.environments, name, sizeof(*c->lock));
     }
     DL_APPEND(c->lock->claims, c);
     c->state = LOCK_QUEUED;
@@ -139,8 +136,7 @@ void lock_drop(struct sched *s, struct lock_claim *c)
     c->lock = NULL;
     if (lock->claims) return;
 
-    map_remove(&s->operations->locks.environments, &lock->by_name);
-    free(lock);
+    map_delete(&s->operations->locks.environments, lock);
 }
 
 /* ---------------- words ---------------- */

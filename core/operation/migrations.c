@@ -62,10 +62,10 @@ bool migration_awaits_itself(struct command *c, const struct api_job_key *key)
         if (!op->migration || !share_environment(op->migration, key)) continue;
         if (!str_eq(job_key_text(op->migration, c->a), caller)) continue;
 
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "This command would wait for %s, which is waiting for the job %.*s that runs the command. Run it "
-                     "before or after 'aurora job run' instead.",
-                     lock_describe(c->s, &op->claim).p, STR_ARG(op->migration->name));
+        REJECT(c,
+               "This command would wait for %s, which is waiting for the job %.*s that runs the command. Run it "
+               "before or after 'aurora job run' instead.",
+               lock_describe(c->s, &op->claim).p, STR_ARG(op->migration->name));
         return true;
     }
     return false;

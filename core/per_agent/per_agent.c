@@ -36,7 +36,6 @@ struct follower {
 
 struct queued_host {
     struct map_link by_name; /* first member */
-    char name[];
 };
 
 struct per_agent {
@@ -68,16 +67,7 @@ static void wake(struct sched *s)
 static void enqueue(struct map *queue, struct str host)
 {
     if (map_find(queue, host)) return;
-    struct queued_host *h = xcalloc(1, sizeof(*h) + host.n + 1);
-    memcpy(h->name, host.p, host.n);
-    map_add(queue, &h->by_name, (struct str){ h->name, host.n });
-}
-
-static void dequeue_first(struct map *queue)
-{
-    struct map_link *first = queue->first;
-    map_remove(queue, first);
-    free(first);
+    struct queued_host *h = map_add_new(queue, host, sizeof(*h));
 }
 
 static void visit_soon(struct sched *s, struct str host)
@@ -399,12 +389,6 @@ static struct str text_of(struct buf *b)
     return (struct str){ b->len ? buf_cstr(b) : NULL, (uint32_t)b->len };
 }
 
-static void set_text(struct buf *b, struct str text)
-{
-    buf_reset(b);
-    buf_add_str(b, text);
-}
-
 static void end_scan(struct sched *s)
 {
     struct per_agent *p = s->per_agent;
@@ -419,8 +403,8 @@ static bool begin_next_host(struct sched *s)
     struct per_agent *p = s->per_agent;
     if (!map_find(&p->due, text_of(&p->host))) holds_settle(s, text_of(&p->host));
     if (p->due.first) {
-        set_text(&p->host, p->due.first->key);
-        dequeue_first(&p->due);
+        buf_set(&p->host, p->due.first->key);
+        map_delete(&p->due, p->due.first);
     } else {
         if (!p->is_scanning) return false;
         const struct api_host_attributes *next = fit_next_host(s, &p->scanned);
@@ -429,7 +413,7 @@ static bool begin_next_host(struct sched *s)
             return false;
         }
         roster_watch(s, next);
-        set_text(&p->host, next->host);
+        buf_set(&p->host, next->host);
     }
     p->next_job = (struct follower *)p->jobs.first;
     return true;
@@ -528,8 +512,8 @@ static void release(struct sched *s)
 {
     struct per_agent *p = s->per_agent;
     while (p->jobs.first) drop_follower(p, (struct follower *)p->jobs.first);
-    while (p->due.first) dequeue_first(&p->due);
-    while (p->later.first) dequeue_first(&p->later);
+    map_delete_all(&p->due);
+    map_delete_all(&p->later);
     buf_release(&p->host);
     buf_release(&p->scanned);
 }

@@ -44,8 +44,7 @@ bool plan_data_job(struct command *c, struct call_plan *plan, const struct api_t
                    bool gets_other_image)
 {
     const struct api_job_key *job = restored->job;
-    command_warn(c, arena_strf(c->a, "job %.*s has data, which its version in release %d must be able to read",
-                               STR_ARG(job->name), release));
+    WARN(c, "job %.*s has data, which its version in release %d must be able to read", STR_ARG(job->name), release);
     data_warn_of_retention(c, restored);
     if (!gets_other_image && has_same_program(job_config(c->s, job), restored)) return false;
 

@@ -61,10 +61,8 @@ static struct str aggregate_text(const struct api_resource_aggregate *a, struct 
 static bool role_ok(struct command *c, struct str role)
 {
     if (role.n > LIMIT_IDENTIFIER_BYTES)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "ownerRole: must have at most %d bytes (got %u)",
-                            LIMIT_IDENTIFIER_BYTES, role.n);
-    return identifier_valid(role) ||
-           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Invalid role name: %.*s", STR_ARG(role));
+        return REJECT(c, "ownerRole: must have at most %d bytes (got %u)", LIMIT_IDENTIFIER_BYTES, role.n);
+    return identifier_valid(role) || REJECT(c, "Invalid role name: %.*s", STR_ARG(role));
 }
 
 static bool kinds_ok(struct command *c, const struct api_resource_aggregate *quota)
@@ -90,8 +88,7 @@ static bool values_ok(struct command *c, const struct api_resource_aggregate *qu
     }
     if (finite && !negative) return true;
     struct str text = aggregate_text(quota, c->a);
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s values in: %.*s", negative ? "Negative" : "Invalid",
-                        STR_ARG(text));
+    return REJECT(c, "%s values in: %.*s", negative ? "Negative" : "Invalid", STR_ARG(text));
 }
 
 static bool covers_usage(struct command *c, struct str role, const struct api_resource_aggregate *quota)
@@ -101,10 +98,10 @@ static bool covers_usage(struct command *c, struct str role, const struct api_re
     struct str text = aggregate_text(quota, c->a);
     struct buf cpus = { 0 };
     java_double(&cpus, (double)used.cpus / 1000);
-    command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                 "Quota: %.*s is less then current prod reservation: "
-                 "ResourceBag{resourceVectors={RAM_MB=%lld.0, CPUS=%s, DISK_MB=%lld.0}}",
-                 STR_ARG(text), (long long)used.ram_mb, buf_cstr(&cpus), (long long)used.disk_mb);
+    REJECT(c,
+           "Quota: %.*s is less then current prod reservation: "
+           "ResourceBag{resourceVectors={RAM_MB=%lld.0, CPUS=%s, DISK_MB=%lld.0}}",
+           STR_ARG(text), (long long)used.ram_mb, buf_cstr(&cpus), (long long)used.disk_mb);
     buf_release(&cpus);
     return false;
 }

@@ -147,8 +147,7 @@ static bool suffices(struct command *c, struct str role, struct usage wanted)
         add_sum(&text, wanted, quota, more);
     }
 
-    bool ok = !text.len ||
-              command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Insufficient resource quota: %s", buf_cstr(&text));
+    bool ok = !text.len || REJECT(c, "Insufficient resource quota: %s", buf_cstr(&text));
     buf_release(&text);
     return ok;
 }

@@ -15,8 +15,6 @@
 #include "core/thrift/job_options.h"
 #include "core/thrift/release_marks.h"
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
-
 struct admission {
     struct batched_read read;            /* first member; its arena has the rest */
     struct api_release_request *request; /* each job is replaced by its validated form */

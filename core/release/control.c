@@ -62,9 +62,8 @@ void cmd_abort_release(struct command *c)
 
     /* The release that a revert is leaving is known to be bad. */
     if (r->info->reverts_to) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "Release %d is a revert, which cannot be aborted. 'aurora app revert --to NUMBER' replaces it.",
-                     number);
+        REJECT(c, "Release %d is a revert, which cannot be aborted. 'aurora app revert --to NUMBER' replaces it.",
+               number);
         return;
     }
     if (!abort_has_consent(c, app, number) || command_is_dry(c, "abort release %d.", number)) return;
@@ -96,12 +95,11 @@ static void refuse_to_guess(struct command *c, const struct api_stored_applicati
     }
 
     if (!*numbers || (app->n_releases == 1 && !app->active))
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Application %s has no earlier release to revert to.%s", key,
-                     app->active ? " Abort the one in progress instead." : "");
+        REJECT(c, "Application %s has no earlier release to revert to.%s", key,
+               app->active ? " Abort the one in progress instead." : "");
     else
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "Nothing was changed, because %s. Run 'aurora app revert --to NUMBER %s' with one of: %s.%s", why,
-                     key, numbers, app->active ? " 'aurora app abort' rolls a release back." : "");
+        REJECT(c, "Nothing was changed, because %s. Run 'aurora app revert --to NUMBER %s' with one of: %s.%s", why,
+               key, numbers, app->active ? " 'aurora app abort' rolls a release back." : "");
 }
 
 /* The release that a revert may restore under this number. Returns NULL, with an error in the response, if there is
@@ -113,8 +111,7 @@ static const struct api_stored_release *choose_target(struct command *c, const s
     if (!target) return NULL;
     if (release_is_deployed(target->info) && request_find(c->s, app->key, number)) return target;
 
-    command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                 "Release %d has not succeeded, so its migration may not have run. Run its file instead.", number);
+    REJECT(c, "Release %d has not succeeded, so its migration may not have run. Run its file instead.", number);
     return NULL;
 }
 
@@ -133,8 +130,7 @@ static void add_pruned_jobs(struct command *c, const struct api_stored_applicati
 
         bytes += store_job_version_bytes(c->s->store, v);
         if (bytes > (size_t)2 * LIMIT_RELEASE_BYTES) {
-            command_warn(c, arena_strf(c->a, "job %.*s stays stopped, because the revert would be too large",
-                                       STR_ARG(key.name)));
+            WARN(c, "job %.*s stays stopped, because the revert would be too large", STR_ARG(key.name));
             continue;
         }
         request->jobs[request->n_jobs++] = request_of_version(v, c->a);

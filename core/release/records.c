@@ -89,7 +89,7 @@ struct api_stored_application *application_load(struct sched *s, const struct ap
 struct api_stored_application *application_of_call(struct command *c, const struct api_job_key *key)
 {
     if (!job_key_valid(key)) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "application must be a key: role/environment/name.");
+        REJECT(c, "application must be a key: role/environment/name.");
         return NULL;
     }
     if (!command_ready(c)) return NULL;
@@ -101,8 +101,7 @@ struct api_stored_application *application_of_call(struct command *c, const stru
         advice = arena_strf(c->a, "That is a job; its application is %s.", key_text(c->s, member->application).p).p;
     else if (store_job(c->s->store, key))
         advice = "That is a job without an application; see 'aurora job status'.";
-    command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Application %s does not exist. %s", key_text(c->s, key).p,
-                 advice);
+    REJECT(c, "Application %s does not exist. %s", key_text(c->s, key).p, advice);
     return NULL;
 }
 

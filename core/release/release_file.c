@@ -54,8 +54,7 @@ static void finish_export(struct command *c, struct batched_read *read)
     const struct file_export *k = (struct file_export *)read;
     const struct api_release_request *request = request_find(c->s, k->release->application, k->release->number);
     if (!request || request->n_jobs != k->n_jobs) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The jobs of release %d are no longer stored.",
-                     k->release->number);
+        REJECT(c, "The jobs of release %d are no longer stored.", k->release->number);
         return;
     }
 

@@ -133,9 +133,8 @@ const struct api_stored_release *release_of_call(struct command *c, const struct
 {
     const struct api_stored_release *r = release_find(c->s, app->key, number ? number : application_newest(app));
     if (!r)
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "Application %s has no release %d. Its newest is %d, and %d are kept.",
-                     job_key_text(app->key, c->a).p, number, application_newest(app), LIMIT_RELEASES);
+        REJECT(c, "Application %s has no release %d. Its newest is %d, and %d are kept.",
+               job_key_text(app->key, c->a).p, number, application_newest(app), LIMIT_RELEASES);
     return r;
 }
 
@@ -190,7 +189,7 @@ void cmd_get_release(struct command *c)
     const struct api_stored_release *r = app ? release_of_call(c, app, args->number) : NULL;
     if (!r) return;
     if (args->with_file && args->with_changes) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "withFile cannot be combined with withChanges.");
+        REJECT(c, "withFile cannot be combined with withChanges.");
         return;
     }
     if (args->with_file) {

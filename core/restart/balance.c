@@ -246,8 +246,7 @@ static void try_target(struct sched *s, struct balance *b, const struct api_host
         return;
     }
     b->best = p;
-    buf_reset(&b->best_host);
-    buf_add_str(&b->best_host, host->host);
+    buf_set(&b->best_host, host->host);
 }
 
 static void claim(struct sched *s, struct balance *b, struct site *site, int32_t n)

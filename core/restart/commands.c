@@ -31,8 +31,7 @@ static bool is_repeated_call(struct command *c, const struct api_job_key *key, s
 
 static bool setting_ok(struct command *c, const char *name, int64_t value, int least)
 {
-    return value >= least || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                                          "settings.%s must be at least %d (got %lld).", name, least, (long long)value);
+    return value >= least || REJECT(c, "settings.%s must be at least %d (got %lld).", name, least, (long long)value);
 }
 
 /* With the defaults. NULL after an error. */
@@ -65,9 +64,8 @@ static bool select_instances(struct command *c, const struct api_restart_job_arg
         if (id >= 0 && !is_repeated) ranges_add(ret, id, id, c->a);
     }
 
-    if (ranges_count(ret) < args->n_instances)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Not all requested instances are active.");
-    return ret->n || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The job has no active instances.");
+    if (ranges_count(ret) < args->n_instances) return REJECT(c, "Not all requested instances are active.");
+    return ret->n || REJECT(c, "The job has no active instances.");
 }
 
 /* Two restarts together would stop more instances at a time than either allows. */
@@ -76,9 +74,8 @@ static bool no_running_restart(struct command *c, const struct api_job_key *key)
     const struct api_job_restart *running = restart_running(store_job(c->s->store, key));
     if (!running) return true;
     show_restart(c, running);
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "The job is already being restarted by %.*s. Wait for that restart, or abort it.",
-                        STR_ARG(running->user));
+    return REJECT(c, "The job is already being restarted by %.*s. Wait for that restart, or abort it.",
+                  STR_ARG(running->user));
 }
 
 static void warn_of_obstacles(struct command *c, const struct api_job_restart *r, struct task_list tasks)
@@ -166,7 +163,7 @@ void restart_start(struct command *c, const struct api_restart_job_args *request
 
     if (!restart_may_begin(c, args->job, &r)) return;
     if (release.p && migration_awaits_itself(c, args->job)) return;
-    if (release.p) command_warn(c, arena_strf(c->a, "the restart waits for the end of %s", release.p));
+    if (release.p) WARN(c, "the restart waits for the end of %s", release.p);
 
     if (!restart_has_consent(c, args, &r)) return;
     if (command_is_dry(c, "restart %s, %d at a time.", command_count(c, (uint32_t)r.total, "instance"),
@@ -190,7 +187,7 @@ void cmd_rebalance_job(struct command *c)
 
     const struct job *j = store_job(c->s->store, args->job);
     if (!j || !job_present(j)) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The job has no active instances.");
+        REJECT(c, "The job has no active instances.");
         return;
     }
 

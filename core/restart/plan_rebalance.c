@@ -47,7 +47,6 @@ static void release(struct sched *s, struct long_command *l)
     (void)s;
     struct planner *x = (struct planner *)l;
     balance_free(x->balance);
-    free(x);
 }
 
 void cmd_plan_rebalance(struct command *c)

@@ -5,8 +5,6 @@
 
 #include "core/store/secret_records.h"
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
-
 /* A new host would take its requests from a wildcard, so it needs the wildcard's role. */
 static bool wildcard_allows(struct command *c, const struct api_route *route, const struct api_job_key *job)
 {
@@ -117,8 +115,7 @@ bool routes_admit(struct command *c, const struct api_task_config *task, enum ro
     }
 
     if (added.n) {
-        buf_reset(&c->s->routes->admitted);
-        buf_add_str(&c->s->routes->admitted, job_key_text(task->job, c->a));
+        buf_set(&c->s->routes->admitted, job_key_text(task->job, c->a));
     }
 
     /* A new leader does not know yet which of the routes it has counted. */
@@ -131,10 +128,10 @@ static void warn_of_missing_secret(struct command *c, const struct api_job_key *
 {
     if (r->certificate != API_ROUTE_CERTIFICATE_SECRET || store_job_secret(c->s->store, job, r->secret)) return;
     if (before && str_eq(before->secret, r->secret)) return;
-    command_warn(c, arena_strf(c->a,
-                               "the certificate of %s is no stored secret. Unless -secrets_dir has it, run 'aurora "
-                               "secret set --file PEM %.*s/%.*s/%.*s'",
-                               r->host.p, STR_ARG(job->role), STR_ARG(job->environment), STR_ARG(r->secret)));
+    WARN(c,
+         "the certificate of %s is no stored secret. Unless -secrets_dir has it, run 'aurora "
+         "secret set --file PEM %.*s/%.*s/%.*s'",
+         r->host.p, STR_ARG(job->role), STR_ARG(job->environment), STR_ARG(r->secret));
 }
 
 /* Either case is usually a file that was run for another environment with the same host. */
@@ -142,13 +139,13 @@ static void warn_of_other_environment(struct command *c, const struct api_job_ke
 {
     const struct api_route_claim *loser = route_rival(c->s, r, job) ? NULL : claim_of_loser(c->s, r, job);
     if (loser)
-        command_warn(c, arena_strf(c->a, "route %s takes requests from %s, which is in another environment",
-                                   route_text(r, c->a), job_key_text(loser->job, c->a).p));
+        WARN(c, "route %s takes requests from %s, which is in another environment", route_text(r, c->a),
+             job_key_text(loser->job, c->a).p);
 
     const struct api_route_claim *below = foreign_claim_below(c->s, r, job);
     if (below)
-        command_warn(c, arena_strf(c->a, "requests for %s%.*s go to %s, which is in another environment", r->host.p,
-                                   STR_ARG(below->path), job_key_text(below->job, c->a).p));
+        WARN(c, "requests for %s%.*s go to %s, which is in another environment", r->host.p, STR_ARG(below->path),
+             job_key_text(below->job, c->a).p);
 }
 
 void routes_warn(struct command *c, const struct api_task_config *task, enum route_claim claim)
@@ -166,18 +163,16 @@ void routes_warn(struct command *c, const struct api_task_config *task, enum rou
         bool moves = rival && str_eq(rival->role, task->job->role) &&
                      (claim == ROUTES_TAKE || job_yields_routes(c->s, rival, task->job));
         if (moves)
-            command_warn(c, arena_strf(c->a, "route %s moves here from %.*s", text, STR_ARG(owner)));
+            WARN(c, "route %s moves here from %.*s", text, STR_ARG(owner));
         else if (rival && claim == ROUTES_RESUME)
-            command_warn(c, arena_strf(c->a, "route %s stays with %.*s, which has it now", text, STR_ARG(owner)));
+            WARN(c, "route %s stays with %.*s, which has it now", text, STR_ARG(owner));
 
         warn_of_other_environment(c, task->job, r);
 
         const struct api_route *before = route_find(present, r->host, r->path);
         warn_of_missing_secret(c, task->job, r, before);
         const char *other = before ? find_disagreement(c, r, routes, task->job) : NULL;
-        if (other)
-            command_warn(
-                c, arena_strf(c->a, "host %s has only one \"certificate\"; change it in %s too", r->host.p, other));
+        if (other) WARN(c, "host %s has only one \"certificate\"; change it in %s too", r->host.p, other);
     }
 }
 

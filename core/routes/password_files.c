@@ -484,7 +484,7 @@ enum password_verdict passwords_admit(struct command *c, struct deployed_file fi
     struct reading x = { .s = c->s, .a = &c->s->step.scratch, .file = file, .is_dry = true };
     read_file(&x, (struct str){ 0 });
     if (!x.objection.p) return x.has_changes ? PASSWORDS_CHANGE : PASSWORDS_STAY;
-    command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s", x.objection.p);
+    REJECT(c, "%s", x.objection.p);
     return PASSWORDS_REJECTED;
 }
 

@@ -213,7 +213,6 @@ bool password_records_tidy_next(struct sched *s)
 
     /* After a removal, the same position leads to the next record. */
     if (!store_record(s->store, kind, key)) return true;
-    buf_reset(&all->last_tidied);
-    buf_add_str(&all->last_tidied, key);
+    buf_set(&all->last_tidied, key);
     return true;
 }

@@ -16,7 +16,6 @@ struct edge_report {
     struct str *failing; /* the keys of the jobs with a task that it has long been unable to reach */
     uint32_t n_failing;
     struct arena arena;
-    char name[];
 };
 
 static int compare_ids(const void *a, const void *b)
@@ -27,10 +26,7 @@ static int compare_ids(const void *a, const void *b)
 void reach_note_edge(struct sched *s, struct str name, const struct api_edge_request *request)
 {
     struct edge_report *e = (struct edge_report *)map_find(&s->routes->edges, name);
-    if (!e) {
-        e = xcalloc(1, sizeof(*e) + name.n);
-        map_add(&s->routes->edges, &e->by_name, (struct str){ memcpy(e->name, name.p, name.n), name.n });
-    }
+    if (!e) e = map_add_new(&s->routes->edges, name, sizeof(*e));
     e->heard_ms = s->mono_ms;
     e->has_applied = request && request->has_unreached_tasks && request->n_unreached_tasks <= LIMIT_UNREACHED_TASKS;
     if (!e->has_applied) return;

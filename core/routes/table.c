@@ -233,8 +233,7 @@ static void clear_next_host(struct sched *s)
     struct str host = arena_str(&s->step.scratch, routes_next_host(s, str_c(buf_cstr(&all->last_host))));
     all->has_cleared_hosts = !host.p;
     if (!host.p || !claims_drop_stale(s, host)) return;
-    buf_reset(&all->last_host);
-    buf_add_str(&all->last_host, host);
+    buf_set(&all->last_host, host);
 }
 
 static bool has_work(const struct sched *s)

@@ -66,8 +66,7 @@ bool command_is_dry(struct command *c, const char *would, ...)
     buf_adds(&b, "Dry run: this would ");
     buf_vaddf(&b, would, ap);
     va_end(ap);
-    command_note(c, buf_cstr(&b));
-    buf_release(&b);
+    add_detail(c, buf_take(&b, c->a));
     return true;
 }
 
@@ -208,9 +207,8 @@ static bool revision_ok(struct command *c)
     const struct call_options *o = &c->ev->command.options;
     if (!o->revision.p || !c->method->writes || !command_ready(c)) return !o->revision.p || !c->method->writes;
     if (!o->job)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "%s does not accept a revision, because it does not apply to a single job.",
-                            c->method->idl->name);
+        return REJECT(c, "%s does not accept a revision, because it does not apply to a single job.",
+                      c->method->idl->name);
     struct str now = arena_strf(c->a, "%016llx", (unsigned long long)store_job_revision(c->s->store, o->job));
     return str_eq(now, o->revision) ||
            command_fail(c, API_RESPONSE_CODE_JOB_UPDATING_ERROR,
@@ -220,8 +218,7 @@ static bool revision_ok(struct command *c)
 static bool consent_is_expected(struct command *c)
 {
     if (!c->ev->command.options.consent.p || c->method->has_plan) return true;
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s does not accept a consent, because it has no plan.",
-                        c->method->idl->name);
+    return REJECT(c, "%s does not accept a consent, because it has no plan.", c->method->idl->name);
 }
 
 /* The state may be replaced by a snapshot before the answer is sent. An image keeps what it shows. */

@@ -49,6 +49,8 @@ const char *command_count(struct command *c, uint32_t n, const char *noun);
 /* Sets the response code and adds a message. Always returns false, so that a check can end with it. */
 bool command_fail(struct command *c, enum api_response_code code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* The usual failure: the request is not valid. */
+#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 /* The code for an invalid argument to which Aurora responds with ERROR. On /api/v1 it is INVALID_REQUEST. */
 enum api_response_code command_argument_error(const struct command *c);
 /* Fails with that code. /api/v1 gets `why`, and other encodings get Aurora's message, which may be unset. Neither is
@@ -59,6 +61,7 @@ bool command_fail_blank(struct command *c);
 void command_note(struct command *c, const char *text);
 /* Adds a warning to the response, unless it already has it. */
 void command_warn(struct command *c, struct str text);
+#define WARN(c, ...) command_warn(c, arena_strf((c)->a, __VA_ARGS__))
 /* The response gets the job's present revision, even if it is sent in a later step. */
 void command_fix_revision(struct command *c);
 /* Returns false and answers ERROR_TRANSIENT while this process does not lead, unless the client accepts a stale answer.

@@ -118,7 +118,6 @@ static void respond(struct command *c, struct long_command *l)
 static void release_call(struct sched *s, struct long_command *l)
 {
     sched_timer_cancel(s, &((struct feed_call *)l)->patience);
-    free(l);
 }
 
 static const struct long_command_kind feed_call_kind = { await_change, respond, release_call };

@@ -16,9 +16,9 @@ bool sched_group_is_mixed(const struct sched *s)
 bool command_group_ok(struct command *c, const char *what)
 {
     if (!c->s->group_is_mixed) return true;
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "%s needs release " PREVIOUS_RELEASE " or later on every scheduler, and one may run Java "
-                        "Aurora; see 'aurora_admin replica list'. If the schedulers have just been started, retry in a "
-                        "moment.",
-                        what);
+    return REJECT(c,
+                  "%s needs release " PREVIOUS_RELEASE " or later on every scheduler, and one may run Java "
+                  "Aurora; see 'aurora_admin replica list'. If the schedulers have just been started, retry in a "
+                  "moment.",
+                  what);
 }

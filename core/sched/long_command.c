@@ -27,11 +27,12 @@ struct long_command *long_command_next(const struct sched *s)
     return l;
 }
 
-static void release(struct sched *s, struct long_command *l)
+void long_command_free(struct sched *s, struct long_command *l, const struct long_command_kind *kind)
 {
+    if (kind->release) kind->release(s, l);
     free((char *)l->call.key.p);
-    arena_release(&l->response_arena);
-    l->kind->release(s, l);
+    arena_release(&l->arena);
+    free(l);
 }
 
 void long_commands_release(struct sched *s)
@@ -39,7 +40,7 @@ void long_commands_release(struct sched *s)
     while (s->long_commands) {
         struct long_command *l = s->long_commands;
         s->long_commands = l->next;
-        release(s, l);
+        long_command_free(s, l, l->kind);
     }
 }
 
@@ -63,11 +64,11 @@ void long_command_start(struct command *c, struct long_command *l, const struct 
     if (c->call.key.p)
         l->call = (struct call_id){ { xstrndup(c->call.key.p, c->call.key.n), c->call.key.n }, c->call.hash };
     if (c->response->n_details || c->response->result)
-        l->response = thrift_clone(&api_response_desc, c->response, &l->response_arena);
+        l->response = thrift_clone(&api_response_desc, c->response, &l->arena);
     c->deferred = !run_slice(c->s, l);
     if (c->deferred) return;
     kind->finish(c, l);
-    release(c->s, l);
+    long_command_free(c->s, l, l->kind);
 }
 
 void long_command_queue(struct sched *s, struct long_command *l, const struct long_command_kind *kind)
@@ -108,9 +109,8 @@ bool state_has_room(const struct sched *s, size_t bytes)
 bool long_command_fits(struct command *c, size_t bytes)
 {
     return state_has_room(c->s, bytes) ||
-           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "The scheduler has no capacity for %zu more bytes: %zu of %u bytes are in use.", bytes,
-                        bytes_in_use(c->s), LIMIT_STATE_BYTES);
+           REJECT(c, "The scheduler has no capacity for %zu more bytes: %zu of %u bytes are in use.", bytes,
+                  bytes_in_use(c->s), LIMIT_STATE_BYTES);
 }
 
 bool long_command_of(const struct sched *s, const struct api_job_key *job)
@@ -145,5 +145,5 @@ void long_command_go_on(struct sched *s, struct long_command *l)
         l->kind->finish(&c, l);
         if (!c.deferred) command_answer(&c);
     }
-    release(s, l);
+    long_command_free(s, l, l->kind);
 }

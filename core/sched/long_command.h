@@ -24,7 +24,7 @@ struct long_command_kind {
     /* Called after the last slice if there is a caller. Fills in the answer, which is OK by default, and may
      * pass it on to another long command. */
     void (*finish)(struct command *c, struct long_command *l);
-    /* Frees l, finished or not. */
+    /* Frees what l points to outside its arena, finished or not. May be NULL. */
     void (*release)(struct sched *s, struct long_command *l);
 };
 
@@ -36,14 +36,16 @@ struct long_command {
     bool shows_revision;           /* of the job, in the answer */
     const struct api_job_key *job; /* that it changes, in memory of its kind */
     struct api_response *response; /* what the handler had put into it before the start; NULL: nothing */
-    struct arena response_arena;
+    struct arena arena;            /* lives as long as the command; also for its kind */
     bool waits;
     struct long_command *next;
 };
 
 /* Runs the first slice at once. If it is also the last one, the command is answered like any other. l must have been
- * allocated zeroed, and only the members of its kind may have been set. */
+ * allocated zeroed, and only its arena and the members of its kind may have been set. */
 void long_command_start(struct command *c, struct long_command *l, const struct long_command_kind *kind);
+/* Frees a command that has not been started, or has ended. */
+void long_command_free(struct sched *s, struct long_command *l, const struct long_command_kind *kind);
 /* For a feature. The first slice runs in a later step. */
 void long_command_queue(struct sched *s, struct long_command *l, const struct long_command_kind *kind);
 /* Returns whether the slice must end before it changes another task, which has this size. */

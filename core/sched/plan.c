@@ -99,6 +99,5 @@ bool plan_settle(struct command *c, const struct call_plan *p)
     if (p->is_shown) c->response->plan = thrift_clone(&api_plan_desc, &plan, c->a);
 
     if (!p->consent.p || str_eq(p->consent, plan.consent)) return true;
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "Nothing was changed, because the plan is no longer the one that was shown. Review it again.");
+    return REJECT(c, "Nothing was changed, because the plan is no longer the one that was shown. Review it again.");
 }

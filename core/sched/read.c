@@ -188,7 +188,6 @@ static void release_read(struct sched *s, struct long_command *l)
     cursor_end(&r->cursor);
     image_unref(r->image);
     arena_release(&r->arena);
-    free(r);
 
     struct queued_reads others = find_queued_reads(s);
     if (others.n && !others.one_proceeds) long_command_wake(others.first);

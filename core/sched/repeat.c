@@ -18,8 +18,7 @@ int64_t repeat_hash(const struct method *m, struct str user, const void *args)
 
 static bool answer_again(struct command *c, const struct api_kept_answer *first)
 {
-    if (first->request != c->call.hash)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The Idempotency-Key belongs to another request.");
+    if (first->request != c->call.hash) return REJECT(c, "The Idempotency-Key belongs to another request.");
     struct api_server_info *server = c->response->server_info;
     struct api_response *r = ARENA_NEW(c->a, struct api_response);
     int err = tbinary_read(first->response.p, first->response.n, &api_response_desc, r, c->a, NULL);
@@ -35,8 +34,7 @@ bool repeat_begin(struct command *c)
     struct str key = c->ev->command.options.key;
     if (!key.p || !c->method->writes || !c->s->leading || c->ev->command.options.dry_run) return true;
     if (!key.n || key.n > LIMIT_IDENTIFIER_BYTES)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The Idempotency-Key must have 1 to %d bytes.",
-                            LIMIT_IDENTIFIER_BYTES);
+        return REJECT(c, "The Idempotency-Key must have 1 to %d bytes.", LIMIT_IDENTIFIER_BYTES);
     c->call.hash = c->ev->command.options.hash;
     const struct api_kept_answer *first = store_answer(c->s->store, key);
     if (first && first->timestamp_ms >= c->s->wall_ms - STORE_ANSWER_MS) return answer_again(c, first);

@@ -29,7 +29,6 @@ struct failed_launches {
     int64_t first_ms; /* wall clock */
     struct buf last_job;
     struct sched_timer expiry;
-    char host[];
 };
 
 enum host_use { HOST_USABLE, HOST_DRAINED, HOST_FAILS_LAUNCHES, HOST_ABSENT, HOST_USES };
@@ -226,7 +225,7 @@ static void continue_round(struct sched *s, struct sched_timer *t)
     struct agent_problems *all = s->agent_problems;
 
     /* The round begins here, or begins again because its place is lost with that host. */
-    struct str place = { buf_cstr(&all->last_host), (uint32_t)all->last_host.len };
+    struct str place = buf_str(&all->last_host);
     if (!place.n || !store_host(s->store, place)) {
         place = (struct str){ 0 };
         memset(all->n_hosts, 0, sizeof(all->n_hosts));
@@ -240,8 +239,7 @@ static void continue_round(struct sched *s, struct sched_timer *t)
         }
         place = h->host;
         if (!place.n) continue; /* it could not mark the place */
-        buf_reset(&all->last_host);
-        buf_add_str(&all->last_host, place);
+        buf_set(&all->last_host, place);
         all->n_hosts[examine_host(s, h)]++;
     }
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, 1, continue_round);
@@ -252,9 +250,8 @@ static void continue_round(struct sched *s, struct sched_timer *t)
 static void free_failed_launches(struct sched *s, struct failed_launches *f)
 {
     sched_timer_cancel(s, &f->expiry);
-    map_remove(&s->agent_problems->failed_launches, &f->by_host);
     buf_release(&f->last_job);
-    free(f);
+    map_delete(&s->agent_problems->failed_launches, f);
 }
 
 static void forget_failed_launches(struct sched *s, struct sched_timer *t)
@@ -274,14 +271,11 @@ static void note_failure(struct sched *s, const struct status_update *u)
 
     struct failed_launches *f = failed_launches_on(s, t->slave_host);
     if (!f) {
-        f = xcalloc(1, sizeof(*f) + t->slave_host.n + 1);
-        memcpy(f->host, t->slave_host.p, t->slave_host.n);
-        map_add(&s->agent_problems->failed_launches, &f->by_host, (struct str){ f->host, t->slave_host.n });
+        f = map_add_new(&s->agent_problems->failed_launches, t->slave_host, sizeof(*f));
         f->first_ms = s->wall_ms;
     }
     f->n++;
-    buf_reset(&f->last_job);
-    buf_add_str(&f->last_job, store_job_of(t)->text);
+    buf_set(&f->last_job, store_job_of(t)->text);
 
     /* The agent may be repaired, and get no task that would prove it. */
     sched_timer_set(s, &f->expiry, TIMER_NEEDS_NOTHING, HOUR_MS, forget_failed_launches);

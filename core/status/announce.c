@@ -26,7 +26,6 @@ struct watched_job {
     int shown_reason; /* in the job's metric, or NO_REASON */
     bool has_problem;
     struct api_job_key key;
-    char bytes[];
 };
 
 struct state_gauge {
@@ -55,22 +54,20 @@ static struct watched_job *watch_job(struct verdicts *all, const struct job *j)
     if (w) return all->found = w;
 
     /* The parts of the key are those of its text. */
-    w = xcalloc(1, sizeof(*w) + j->text.n + 1);
-    memcpy(w->bytes, j->text.p, j->text.n);
-    w->key.role = (struct str){ w->bytes, j->key.role.n };
-    w->key.environment = (struct str){ w->bytes + j->key.role.n + 1, j->key.environment.n };
-    w->key.name = (struct str){ w->bytes + j->text.n - j->key.name.n, j->key.name.n };
+    w = map_add_new(&all->jobs, j->text, sizeof(*w));
+    const char *text = w->by_text.key.p;
+    w->key.role = (struct str){ text, j->key.role.n };
+    w->key.environment = (struct str){ text + j->key.role.n + 1, j->key.environment.n };
+    w->key.name = (struct str){ text + j->text.n - j->key.name.n, j->key.name.n };
     w->shown_reason = NO_REASON;
-    map_add(&all->jobs, &w->by_text, (struct str){ w->bytes, j->text.n });
     return all->found = w;
 }
 
 static void unwatch_job(struct verdicts *all, struct watched_job *w)
 {
     timers_cancel(&all->times, &w->due);
-    map_remove(&all->jobs, &w->by_text);
     if (all->found == w) all->found = NULL;
-    free(w);
+    map_delete(&all->jobs, w);
 }
 
 static void look_at_due_jobs(struct sched *s, struct sched_timer *t);
@@ -119,7 +116,7 @@ static const char *metric_name(struct sched *s, const struct watched_job *w)
 {
     const char *reason = tenum_name(&api_job_reason_enum, w->shown_reason);
     assert(reason);
-    return arena_strf(&s->step.scratch, "job_needs_attention_%s/%s", w->bytes, reason).p;
+    return arena_strf(&s->step.scratch, "job_needs_attention_%s/%s", w->by_text.key.p, reason).p;
 }
 
 /* Only jobs that need attention have a metric of their own. */

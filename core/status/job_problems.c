@@ -230,8 +230,7 @@ static struct finding find_pending(const struct inquiry *q)
     struct buf why = { 0 };
     placement_why_unavailable(q->s, t, &why);
     if (n > 1) buf_addf(&why, ", like %u more", n - 1);
-    struct str reason = arena_strf(q->a, "Instance %d %s.", t->instance_id, buf_cstr(&why));
-    buf_release(&why);
+    struct str reason = arena_strf(q->a, "Instance %d %s.", t->instance_id, buf_take(&why, q->a).p);
     return (struct finding){ reason, task_last_event_ms(t) };
 }
 

@@ -18,7 +18,6 @@ struct job_kills {
     uint8_t last_uuid[16]; /* Mesos repeats an update until it is acknowledged */
     struct buf sidecar;    /* this and the next are those of the problem */
     int64_t limit_mb;
-    char job[];
 };
 
 static struct job_kills *kills_of(const struct sched *s, struct str job_text)
@@ -35,9 +34,8 @@ uint32_t memory_kills_of_job(const struct sched *s, struct str job_text)
 static void free_kills(struct sched *s, struct job_kills *k)
 {
     sched_timer_cancel(s, &k->expiry);
-    map_remove(&s->memory_kills, &k->by_job);
     buf_release(&k->sidecar);
-    free(k);
+    map_delete(&s->memory_kills, k);
 }
 
 static void expire(struct sched *s, struct sched_timer *t)
@@ -53,8 +51,7 @@ static void report_lost_process(struct sched *s, struct job_kills *k, const stru
     struct arena *a = &s->step.scratch;
     struct memory_limit limit = task_memory_limit(t, sidecar);
     k->limit_mb = limit.mb;
-    buf_reset(&k->sidecar);
-    buf_add_str(&k->sidecar, sidecar);
+    buf_set(&k->sidecar, sidecar);
 
     const char *whose = sidecar.n ? arena_strf(a, "the sidecar %.*s of ", STR_ARG(sidecar)).p : "";
     struct str cause = blames_machine
@@ -74,10 +71,7 @@ static void note_kill(struct sched *s, const struct status_update *u)
     struct str job = store_job_of(t)->text;
     struct job_kills *k = kills_of(s, job);
     if (k && memcmp(k->last_uuid, u->uuid, sizeof(u->uuid)) == 0) return;
-    if (!k) {
-        k = xcalloc(1, sizeof(*k) + job.n + 1);
-        map_add(&s->memory_kills, &k->by_job, (struct str){ memcpy(k->job, job.p, job.n), job.n });
-    }
+    if (!k) k = map_add_new(&s->memory_kills, job, sizeof(*k));
     k->n++;
     memcpy(k->last_uuid, u->uuid, sizeof(u->uuid));
     sched_timer_set(s, &k->expiry, TIMER_NEEDS_NOTHING, KEPT_MS, expire);
@@ -114,10 +108,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 
 static void release(struct sched *s)
 {
-    for (struct map_link *l = s->memory_kills.first, *next; l; l = next) {
-        next = l->next;
-        free_kills(s, (struct job_kills *)l);
-    }
+    while (s->memory_kills.first) free_kills(s, (struct job_kills *)s->memory_kills.first);
 }
 
 const struct sched_feature memory_kills_feature = {

@@ -36,17 +36,12 @@ struct problems {
     bool is_examined[SUBJECT_JOB + 1];
 };
 
-static struct str text_of(struct buf *b)
-{
-    return (struct str){ buf_cstr(b), (uint32_t)b->len };
-}
-
 static struct str write_id(enum problem_kind kind, struct str subject, struct buf *out)
 {
     buf_adds(out, problem_kinds[kind].name);
     if (subject.n) buf_addc(out, '/');
     buf_add_str(out, subject);
-    return text_of(out);
+    return buf_str(out);
 }
 
 static struct entry *find_entry(const struct sched *s, enum problem_kind kind, struct str subject)
@@ -167,7 +162,7 @@ static struct str write_path(enum problem_kind kind, struct str subject, struct 
         buf_adds(out, "/scheduler?view=agents");
     else
         buf_adds(out, "/scheduler");
-    return text_of(out);
+    return buf_str(out);
 }
 
 static struct entry *begin_problem(struct sched *s, enum problem_kind kind, struct str subject, int64_t since_ms)
@@ -225,9 +220,8 @@ void problem_set(struct sched *s, enum problem_kind kind, struct str subject, in
         logline(LOG_INFO, "problem-began", "id=%s reason=%s", log_value(e->problem.id).text, log_value(reason).text);
     }
     assert(reason.p != e->problem.reason.p);
-    buf_reset(&e->reason);
-    buf_add_str(&e->reason, utf8_cut(reason, LIMIT_PROBLEM_REASON_BYTES));
-    e->problem.reason = text_of(&e->reason);
+    buf_set(&e->reason, utf8_cut(reason, LIMIT_PROBLEM_REASON_BYTES));
+    e->problem.reason = buf_str(&e->reason);
 }
 
 void problems_note_examined(struct sched *s, enum problem_subject subject)

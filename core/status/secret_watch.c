@@ -15,7 +15,6 @@ struct secret_user {
     struct map_link by_text; /* first member */
     struct config *config;   /* that is read */
     struct buf problem;
-    char text[];
 };
 
 struct secret_watch {
@@ -103,9 +102,8 @@ uint32_t secret_watch_add(struct sched *s, const struct job *j)
     if (!config || map_find(&w->users, j->text)) return cost;
 
     if (!w->users.first) sched_timer_set(s, &w->pause, TIMER_NEEDS_NOTHING, SWEEP_PAUSE_MS, read_next);
-    struct secret_user *user = xcalloc(1, sizeof(*user) + j->text.n + 1);
+    struct secret_user *user = map_add_new(&w->users, j->text, sizeof(*user));
     user->config = config_ref(config);
-    map_add(&w->users, &user->by_text, (struct str){ memcpy(user->text, j->text.p, j->text.n), j->text.n });
     return cost;
 }
 

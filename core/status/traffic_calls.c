@@ -9,18 +9,15 @@
 
 static bool figures_ok(struct command *c, const struct api_traffic_figures *f)
 {
-    if (!f) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Each entry of the report must have figures.");
+    if (!f) return REJECT(c, "Each entry of the report must have figures.");
     if (f->errors < 0 || f->errors > f->requests || f->requests > LIMIT_TRAFFIC_FIGURE)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "figures must have 0 <= errors <= requests <= %d (got %lld errors and %lld requests).",
-                            LIMIT_TRAFFIC_FIGURE, (long long)f->errors, (long long)f->requests);
+        return REJECT(c, "figures must have 0 <= errors <= requests <= %d (got %lld errors and %lld requests).",
+                      LIMIT_TRAFFIC_FIGURE, (long long)f->errors, (long long)f->requests);
     if (f->stray_errors < 0 || f->stray_errors > f->errors)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "figures.strayErrors must be from 0 to errors (got %lld).", (long long)f->stray_errors);
+        return REJECT(c, "figures.strayErrors must be from 0 to errors (got %lld).", (long long)f->stray_errors);
 
     if (f->response_ms >= 0 && f->response_ms <= LIMIT_TRAFFIC_FIGURE) return true;
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "figures.responseMs must be from 0 to %d (got %g).",
-                        LIMIT_TRAFFIC_FIGURE, f->response_ms);
+    return REJECT(c, "figures.responseMs must be from 0 to %d (got %g).", LIMIT_TRAFFIC_FIGURE, f->response_ms);
 }
 
 static bool report_ok(struct command *c, const struct api_traffic_report *report)

@@ -13,18 +13,12 @@ static struct numbered_host *find(const struct store *s, int32_t number)
     return (struct numbered_host *)map_find(&s->agent_numbers, (struct str){ (const char *)&number, sizeof(number) });
 }
 
-static void remove_number(struct store *s, struct numbered_host *n)
-{
-    map_remove(&s->agent_numbers, &n->by_number);
-    free(n);
-}
-
 void store_index_agent_number(struct store *s, const struct api_host_attributes *h)
 {
     if (host_number(h) < 0 || host_number(h) == INT32_MAX) return;
     struct numbered_host *n = find(s, host_number(h));
     if (n && str_eq(n->host, h->host)) return;
-    if (n) remove_number(s, n);
+    if (n) map_delete(&s->agent_numbers, n);
 
     n = xcalloc(1, sizeof(*n) + h->host.n + 1);
     n->number = host_number(h);
@@ -36,12 +30,12 @@ void store_index_agent_number(struct store *s, const struct api_host_attributes 
 void store_remove_agent_number(struct store *s, const struct api_host_attributes *h)
 {
     struct numbered_host *n = find(s, host_number(h));
-    if (n && str_eq(n->host, h->host)) remove_number(s, n);
+    if (n && str_eq(n->host, h->host)) map_delete(&s->agent_numbers, n);
 }
 
 void store_clear_agent_numbers(struct store *s)
 {
-    while (s->agent_numbers.first) remove_number(s, (struct numbered_host *)s->agent_numbers.first);
+    map_delete_all(&s->agent_numbers);
     s->next_agent_number = 0;
 }
 

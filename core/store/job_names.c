@@ -11,7 +11,6 @@ struct job_name {
     struct job_name *parent; /* NULL for a role */
     uint32_t n_jobs;         /* at or below it */
     struct job_entry *jobs;  /* of a whole key */
-    char text[];
 };
 
 static struct job_name *find_name(const struct store *s, struct str folded)
@@ -24,10 +23,8 @@ static struct job_name *count_name(struct store *s, struct str folded, struct jo
 {
     struct job_name *name = find_name(s, folded);
     if (!name) {
-        name = xcalloc(1, sizeof(*name) + folded.n);
-        memcpy(name->text, folded.p, folded.n);
+        name = map_add_new(&s->job_names, folded, sizeof(*name));
         name->parent = parent;
-        map_add(&s->job_names, &name->by_text, (struct str){ name->text, folded.n });
     }
     name->n_jobs++;
     return name;
@@ -58,8 +55,7 @@ void job_name_remove(struct store *s, struct job_entry *j)
     for (struct job_name *name = j->name, *parent; name; name = parent) {
         parent = name->parent;
         if (--name->n_jobs) continue;
-        map_remove(&s->job_names, &name->by_text);
-        free(name);
+        map_delete(&s->job_names, name);
     }
 }
 

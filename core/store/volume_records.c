@@ -29,7 +29,6 @@ struct volume_list {
     struct volume_entry *head;
     struct volume_usage usage[QUOTA_CLASSES]; /* only of a role */
     uint64_t version;                         /* only of a job */
-    char key[];
 };
 
 struct instance_key {
@@ -213,8 +212,7 @@ static void leave_list(struct store *s, struct volume_entry *e, int index)
     DL_DELETE2(list->head, e, in[index].prev, in[index].next);
     e->in[index].list = NULL;
     if (list->head) return;
-    map_remove(&s->volume_lists[index], &list->by_key);
-    free(list);
+    map_delete(&s->volume_lists[index], list);
 }
 
 /* A record whose key has not changed keeps its place. */
@@ -224,10 +222,7 @@ static void join_list(struct store *s, struct volume_entry *e, int index, struct
     leave_list(s, e, index);
 
     struct volume_list *list = (struct volume_list *)map_find(&s->volume_lists[index], key);
-    if (!list) {
-        list = xcalloc(1, sizeof(*list) + key.n + 1);
-        map_add(&s->volume_lists[index], &list->by_key, (struct str){ memcpy(list->key, key.p, key.n), key.n });
-    }
+    if (!list) list = map_add_new(&s->volume_lists[index], key, sizeof(*list));
     DL_APPEND2(list->head, e, in[index].prev, in[index].next);
     e->in[index].list = list;
 }
@@ -238,8 +233,7 @@ static void remove_volume(struct store *s, struct volume_entry *e)
     e->in[VOLUMES_OF_JOB].list->version = s->volume_version;
     for (int index = 0; index < VOLUME_INDEXES; index++) leave_list(s, e, index);
     record_remove(s, &s->volumes, e->by_id.key);
-    map_remove(&s->volume_entries, &e->by_id);
-    free(e);
+    map_delete(&s->volume_entries, e);
 }
 
 int store_apply_volume(struct store *s, const struct api_persistent_volume *v)

@@ -35,7 +35,6 @@ struct creation {
     struct api_op *answer;       /* in arena; see prepare_answer() */
     struct api_op *save_version; /* in arena; NULL: none */
     bool version_is_due;         /* save_version has yet to be prepared */
-    struct arena arena;
 };
 
 static struct creation *creation_of_command(struct long_command *l)
@@ -85,8 +84,8 @@ static void begin_preparing(struct sched *s, struct creation *k)
     k->created_ms = s->wall_ms;
     if (!k->version) return;
     struct api_remove_tasks carrier = { .job_version = k->version };
-    k->save_version = thrift_clone(&api_op_desc, &(struct api_op){ .remove_tasks = &carrier }, &k->arena);
-    thrift_normalize(&api_op_desc, k->save_version, &k->arena);
+    k->save_version = thrift_clone(&api_op_desc, &(struct api_op){ .remove_tasks = &carrier }, &k->l.arena);
+    thrift_normalize(&api_op_desc, k->save_version, &k->l.arena);
     k->version_is_due = true;
 }
 
@@ -123,7 +122,7 @@ static void prepare_version(struct sched *s, struct creation *k)
 static void prepare_answer(struct sched *s, struct creation *k)
 {
     struct api_response ok = { .has_response_code = true, .response_code = API_RESPONSE_CODE_OK, .has_details = true };
-    k->answer = repeat_op(s, &k->l.call, k->l.response ? k->l.response : &ok, &k->arena);
+    k->answer = repeat_op(s, &k->l.call, k->l.response ? k->l.response : &ok, &k->l.arena);
     step_prepare(&s->step, k->answer, true);
 }
 
@@ -227,9 +226,8 @@ static void finish(struct command *c, struct long_command *l)
 {
     struct creation *k = creation_of_command(l);
     if (k->err)
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "The job is too large to be stored: %u instances with a configuration of %u bytes each.", k->n,
-                     k->config->n_bytes);
+        REJECT(c, "The job is too large to be stored: %u instances with a configuration of %u bytes each.", k->n,
+               k->config->n_bytes);
     else
         command_workload(c, "thrift_workload", k->n);
 }
@@ -240,8 +238,6 @@ static void release(struct sched *s, struct long_command *l)
     keep_promise(s, k);
     config_unref(k->config);
     new_tasks_release(&k->tasks);
-    arena_release(&k->arena);
-    free(k);
 }
 
 static const struct long_command_kind creation_kind = { next_slice, finish, release };
@@ -275,7 +271,7 @@ static struct api_stored_job_version *copy_version(struct creation *k, const str
     if (is_held) job.task_config = NULL;
     rest.job = &job;
 
-    struct api_stored_job_version *copy = thrift_clone(&api_stored_job_version_desc, &rest, &k->arena);
+    struct api_stored_job_version *copy = thrift_clone(&api_stored_job_version_desc, &rest, &k->l.arena);
     if (is_held) copy->job->task_config = version->job->task_config;
     return copy;
 }
@@ -288,7 +284,7 @@ bool creation_may_start(struct command *c, uint32_t n)
 void creation_start(struct command *c, const struct new_instances *wanted)
 {
     struct creation *k = creation_new(c->s, wanted->config, wanted->first, wanted->n);
-    if (wanted->ids) k->ids = memcpy(ARENA_ARRAY(&k->arena, int32_t, k->n), wanted->ids, k->n * sizeof(*k->ids));
+    if (wanted->ids) k->ids = memcpy(ARENA_ARRAY(&k->l.arena, int32_t, k->n), wanted->ids, k->n * sizeof(*k->ids));
     if (wanted->version) k->version = copy_version(k, wanted->version);
     k->version_number = wanted->version_number;
     long_command_start(c, &k->l, &creation_kind);
@@ -300,7 +296,7 @@ bool creation_queue(struct sched *s, struct config *config, int32_t first, uint3
     struct creation *k = creation_new(s, config, first, n);
     if (fits_one_step(s, k)) {
         insert_at_once(s, k);
-        release(s, &k->l);
+        long_command_free(s, &k->l, &creation_kind);
     } else {
         long_command_queue(s, &k->l, &creation_kind);
     }

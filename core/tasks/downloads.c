@@ -7,22 +7,15 @@
 #include "core/sched/sched_impl.h"
 #include "core/store/task.h"
 
-/* A starting task that has not fetched its secrets yet. */
-struct open_download {
-    struct map_link by_id; /* first */
-    char id[];
-};
-
 /* An agent that has failed to reach us. It tries again after this time. */
 enum { CUT_OFF_MS = 10 * 60 * 1000 };
 struct cut_off_host {
     struct map_link by_name; /* first */
     int64_t until_ms;
-    char name[];
 };
 
 struct downloads {
-    struct map open;
+    struct map open;    /* by id: the starting tasks that have not fetched their secrets yet */
     struct map cut_off; /* the oldest first */
     char *certificate;  /* its description; NULL: downloads need none */
     int64_t valid_from_ms, valid_until_ms;
@@ -37,23 +30,19 @@ bool download_of_secrets_take(struct sched *s, struct str task_id)
 {
     struct map_link *found = map_find(&s->downloads->open, task_id);
     if (!found) return false;
-    map_remove(&s->downloads->open, found);
-    free(found);
+    map_delete(&s->downloads->open, found);
     return true;
 }
 
 void download_open(struct sched *s, struct str task_id)
 {
-    struct open_download *d = xcalloc(1, sizeof(*d) + task_id.n + 1);
-    memcpy(d->id, task_id.p, task_id.n);
-    map_add(&s->downloads->open, &d->by_id, (struct str){ d->id, task_id.n });
+    map_add_new(&s->downloads->open, task_id, sizeof(struct map_link));
 }
 
 static void forget_hosts(struct downloads *all, int64_t now_ms)
 {
     for (struct cut_off_host *h; (h = (struct cut_off_host *)all->cut_off.first) && h->until_ms <= now_ms;) {
-        map_remove(&all->cut_off, &h->by_name);
-        free(h);
+        map_delete(&all->cut_off, h);
     }
 }
 
@@ -73,10 +62,8 @@ bool download_fall_back(struct sched *s, const struct task *t)
     forget_hosts(s->downloads, s->mono_ms);
     if (is_cut_off(s, t->slave_host)) return true;
 
-    struct cut_off_host *h = xcalloc(1, sizeof(*h) + t->slave_host.n + 1);
-    memcpy(h->name, t->slave_host.p, t->slave_host.n);
+    struct cut_off_host *h = map_add_new(&s->downloads->cut_off, t->slave_host, sizeof(*h));
     h->until_ms = s->mono_ms + CUT_OFF_MS;
-    map_add(&s->downloads->cut_off, &h->by_name, (struct str){ h->name, t->slave_host.n });
     logline(LOG_WARN, "secrets-on-command-lines", "host=%s reason=download-failed", log_value(t->slave_host).text);
     return true;
 }
@@ -152,8 +139,8 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 
 static void release(struct sched *s)
 {
-    while (s->downloads->open.first) (void)download_of_secrets_take(s, s->downloads->open.first->key);
-    forget_hosts(s->downloads, INT64_MAX);
+    map_delete_all(&s->downloads->open);
+    map_delete_all(&s->downloads->cut_off);
     free(s->downloads->certificate);
 }
 

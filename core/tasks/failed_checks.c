@@ -18,26 +18,11 @@ struct series {
 struct failing_task {
     struct map_link by_id;                         /* first member */
     struct series series[1 + LIMIT_TASK_SIDECARS]; /* in the order of launch_plan.processes */
-    char id[];
 };
 
 static struct failing_task *find(const struct sched *s, struct str task_id)
 {
     return (struct failing_task *)map_find(&s->failing_tasks, task_id);
-}
-
-static struct failing_task *add(struct sched *s, struct str task_id)
-{
-    struct failing_task *f = xcalloc(1, sizeof(*f) + task_id.n);
-    memcpy(f->id, task_id.p, task_id.n);
-    map_add(&s->failing_tasks, &f->by_id, (struct str){ f->id, task_id.n });
-    return f;
-}
-
-static void forget(struct sched *s, struct failing_task *f)
-{
-    map_remove(&s->failing_tasks, &f->by_id);
-    free(f);
 }
 
 static bool has_failures(const struct failing_task *f)
@@ -84,13 +69,13 @@ enum task_health failed_checks_count(struct sched *s, const struct status_update
 
     struct failing_task *f = find(s, t->id);
     if (!f && u->health == HEALTH_GOOD) return u->health;
-    if (!f) f = add(s, t->id);
+    if (!f) f = map_add_new(&s->failing_tasks, t->id, sizeof(*f));
 
     assert(process - plan->processes <= LIMIT_TASK_SIDECARS);
     struct series *series = &f->series[process - plan->processes];
     if (u->health == HEALTH_GOOD) {
         series->n = 0;
-        if (!has_failures(f)) forget(s, f);
+        if (!has_failures(f)) map_delete(&s->failing_tasks, f);
         return u->health;
     }
     count_failure(series, u);
@@ -108,12 +93,12 @@ bool failed_check_is_tolerated(const struct sched *s, const struct task *t)
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     struct failing_task *f = c->deleted || status_in(c->task->status, TASKS_TERMINAL) ? find(s, c->task->id) : NULL;
-    if (f) forget(s, f);
+    if (f) map_delete(&s->failing_tasks, f);
 }
 
 static void release(struct sched *s)
 {
-    while (s->failing_tasks.first) forget(s, (struct failing_task *)s->failing_tasks.first);
+    map_delete_all(&s->failing_tasks);
 }
 
 const struct sched_feature failed_checks_feature = { .release = release, .on_task_changed = on_task_changed };

@@ -8,7 +8,6 @@ enum { REPORT_VALID_MS = 60 * 1000 };
 struct full_disk {
     struct map_link by_host; /* first member */
     struct sched_timer expiry;
-    char host[];
 };
 
 bool task_failed_on_full_disk(const struct sched *s, const struct task *t)
@@ -20,10 +19,7 @@ bool task_failed_on_full_disk(const struct sched *s, const struct task *t)
 
 static void forget(struct sched *s, struct sched_timer *t)
 {
-    struct full_disk *d = container_of(t, struct full_disk, expiry);
-    sched_timer_cancel(s, t);
-    map_remove(&s->full_disks, &d->by_host);
-    free(d);
+    map_delete(&s->full_disks, container_of(t, struct full_disk, expiry));
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -31,17 +27,13 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type != EV_FULL_DISK || !store_host(s->store, ev->full_disk)) return;
 
     struct full_disk *d = (struct full_disk *)map_find(&s->full_disks, ev->full_disk);
-    if (!d) {
-        d = xcalloc(1, sizeof(*d) + ev->full_disk.n + 1);
-        memcpy(d->host, ev->full_disk.p, ev->full_disk.n);
-        map_add(&s->full_disks, &d->by_host, (struct str){ d->host, ev->full_disk.n });
-    }
+    if (!d) d = map_add_new(&s->full_disks, ev->full_disk, sizeof(*d));
     sched_timer_set(s, &d->expiry, TIMER_NEEDS_NOTHING, REPORT_VALID_MS, forget);
 }
 
 static void release(struct sched *s)
 {
-    while (s->full_disks.first) forget(s, &((struct full_disk *)s->full_disks.first)->expiry);
+    map_delete_all(&s->full_disks);
 }
 
 const struct sched_feature full_disks_feature = { .release = release, .on_event = on_event };

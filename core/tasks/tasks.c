@@ -42,9 +42,7 @@ struct str task_id_prefix(const struct api_job_key *job, int32_t instance, struc
 {
     struct buf b = { 0 };
     add_id_prefix(&b, job, instance);
-    struct str prefix = arena_str(a, (struct str){ (char *)b.data, (uint32_t)b.len });
-    buf_release(&b);
-    return prefix;
+    return buf_take(&b, a);
 }
 
 /* The instance id alone does not tell containers apart: tasks change their number, and one may still be stopping. So a

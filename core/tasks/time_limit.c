@@ -27,9 +27,8 @@ static int32_t limit_ms(const struct task *t)
 static void forget_task(struct sched *s, struct limited_task *l)
 {
     sched_timer_cancel(s, &l->timer);
-    map_remove(&s->time_limits->tasks, &l->by_id);
     task_unref(l->task);
-    free(l);
+    map_delete(&s->time_limits->tasks, l);
 }
 
 static void on_limit(struct sched *s, struct sched_timer *timer)

@@ -88,7 +88,5 @@ struct str thrift_describe(const struct tdesc *d, const void *obj, struct arena 
 {
     struct buf b = { 0 };
     write_struct(&b, d, obj);
-    struct str text = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
-    buf_release(&b);
-    return text;
+    return buf_take(&b, a);
 }

@@ -9,7 +9,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 #define DAY_SECS INT64_C(86400)
 
 enum { DEFAULT_DAYS = 90, LONGEST_DAYS = 36500, EARLIER_HASHES = 4 };

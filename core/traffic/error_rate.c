@@ -26,7 +26,6 @@ struct serving_task {
     struct map_link by_id; /* first member */
     struct tally latest;
     struct tally reports[TASK_REPORTS]; /* the newest first */
-    char id[];
 };
 
 /* Of a job whose active update has the option. */
@@ -62,19 +61,18 @@ bool error_rate_request_ok(struct command *c, const struct api_job_update_reques
     struct str value = metadata_value(request->metadata, request->n_metadata, STR(OPTION_MAX_ERROR_RATE));
     if (!value.p) return true;
     if (!parse_limit(value, &(double){ 0 }))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "Metadata " OPTION_MAX_ERROR_RATE " must be an integer from 0 to %d (got \"%.*s\").",
-                            MILLION, STR_ARG(value));
+        return REJECT(c, "Metadata " OPTION_MAX_ERROR_RATE " must be an integer from 0 to %d (got \"%.*s\").", MILLION,
+                      STR_ARG(value));
     if (!command_group_ok(c, "Field \"update.max_error_rate\"")) return false;
 
     if (!task_has_routes(request->task_config))
         command_warn(c,
                      STR("update.max_error_rate has no effect without \"routes\", since the edges count the errors"));
     else if (request->settings->min_wait_in_instance_running_ms < SHORTEST_WATCH_SECS * 1000)
-        command_warn(c, arena_strf(c->a,
-                                   "with an update.watch below %d s, the update may complete before the edges have "
-                                   "reported the requests that update.max_error_rate needs",
-                                   SHORTEST_WATCH_SECS));
+        WARN(c,
+             "with an update.watch below %d s, the update may complete before the edges have "
+             "reported the requests that update.max_error_rate needs",
+             SHORTEST_WATCH_SECS);
     return true;
 }
 
@@ -172,11 +170,7 @@ struct str error_rate_explain(const struct sched *s, const struct task *t, struc
 static void remember_requests(struct sched *s, const struct task *t, struct tally more)
 {
     struct serving_task *serving = (struct serving_task *)map_find(&s->error_rates->tasks, t->id);
-    if (!serving) {
-        serving = xcalloc(1, sizeof(*serving) + t->id.n);
-        memcpy(serving->id, t->id.p, t->id.n);
-        map_add(&s->error_rates->tasks, &serving->by_id, (struct str){ serving->id, t->id.n });
-    }
+    if (!serving) serving = map_add_new(&s->error_rates->tasks, t->id, sizeof(*serving));
 
     struct tally *latest = &serving->latest;
     if (latest->requests > TASK_REQUESTS) *latest = (struct tally){ latest->requests / 2, latest->errors / 2 };
@@ -263,12 +257,6 @@ void error_rate_count(struct sched *s, const struct api_task_traffic *entries, u
 
 /* ---------------- the feature ---------------- */
 
-static void forget_task(struct sched *s, struct serving_task *serving)
-{
-    map_remove(&s->error_rates->tasks, &serving->by_id);
-    free(serving);
-}
-
 static void on_task_changed(struct sched *s, const struct task_changed *change)
 {
     const struct task *t = change->task;
@@ -284,7 +272,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *change)
         if (last.requests >= TASK_REQUESTS / 2 || last.errors >= OUTAGE_ERRORS) *all = (struct tally){ 0 };
         tally_add(all, last);
     }
-    forget_task(s, serving);
+    map_delete(&s->error_rates->tasks, serving);
 }
 
 static void on_job_changed(struct sched *s, const struct api_job_key *key)
@@ -297,7 +285,7 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
 static void release(struct sched *s)
 {
     struct error_rates *all = s->error_rates;
-    while (all->tasks.first) forget_task(s, (struct serving_task *)all->tasks.first);
+    map_delete_all(&all->tasks);
     while (all->comparisons.first) end_comparison(s, (struct comparison *)all->comparisons.first);
 }
 

@@ -32,7 +32,6 @@ struct job_traffic {
     struct stat *metrics[METRICS];   /* NULL beyond LIMIT_TRAFFIC_METRIC_JOBS */
     int64_t last_step;               /* of the latest report */
     struct period steps[KEPT_STEPS]; /* a ring */
-    char text[];
 };
 
 struct traffic {
@@ -58,7 +57,7 @@ static int64_t present_step(const struct sched *s)
 static const char *metric_name(struct sched *s, const struct job_traffic *j, enum metric m)
 {
     static const char *const prefixes[METRICS] = { "job_requests_", "job_request_errors_", "job_response_ms_" };
-    return arena_strf(&s->step.scratch, "%s%s", prefixes[m], j->text).p;
+    return arena_strf(&s->step.scratch, "%s%s", prefixes[m], j->by_text.key.p).p;
 }
 
 static void add_metrics(struct sched *s, struct job_traffic *j)
@@ -71,8 +70,7 @@ static void add_metrics(struct sched *s, struct job_traffic *j)
 static void forget_job(struct sched *s, struct job_traffic *j)
 {
     sched_timer_cancel(s, &j->expiry);
-    map_remove(&s->traffic->jobs, &j->by_text);
-    free(j);
+    map_delete(&s->traffic->jobs, j);
 }
 
 static void on_expiry(struct sched *s, struct sched_timer *t)
@@ -91,10 +89,8 @@ static struct job_traffic *find_or_add_job(struct sched *s, struct str job)
     struct job_traffic *j = find_job(s, job);
     if (j || map_count(&s->traffic->jobs) == LIMIT_TRAFFIC_JOBS) return j;
 
-    j = xcalloc(1, sizeof(*j) + job.n + 1);
-    memcpy(j->text, job.p, job.n);
+    j = map_add_new(&s->traffic->jobs, job, sizeof(*j));
     j->last_step = present_step(s);
-    map_add(&s->traffic->jobs, &j->by_text, (struct str){ j->text, job.n });
     return j;
 }
 
@@ -199,7 +195,7 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
-    while (s->traffic->jobs.first) forget_job(s, (struct job_traffic *)s->traffic->jobs.first);
+    map_delete_all(&s->traffic->jobs);
 }
 
 const struct sched_feature traffic_feature = { .state = FEATURE_STATE(traffic), .init = init, .release = release };

@@ -25,7 +25,7 @@ static bool refuse(struct admission *q, enum refusal_kind kind, struct str why)
     return false;
 }
 
-#define REJECT(q, ...) refuse(q, REFUSED_INVALID, arena_strf((q)->a, __VA_ARGS__))
+#define REFUSE(q, ...) refuse(q, REFUSED_INVALID, arena_strf((q)->a, __VA_ARGS__))
 #define POSTPONE(q, ...) refuse(q, REFUSED_BUSY, arena_strf((q)->a, __VA_ARGS__))
 
 /* ---------------- checks ---------------- */
@@ -52,12 +52,12 @@ static const struct api_persistent_volume *find_volume(struct admission *q)
 
     /* Permissions are checked for the job, so the id alone must not select a volume. */
     if (!v || !job_key_eq(v->job, r->job) || v->instance != r->instance || !volume_is_kept(v))
-        REJECT(q, "%s/%d has no %s. See 'aurora volume list'.", job_key_text(r->job, q->a).p, r->instance,
+        REFUSE(q, "%s/%d has no %s. See 'aurora volume list'.", job_key_text(r->job, q->a).p, r->instance,
                r->volume_id.n ? "volume with this id" : "volume");
     else if (v->lost)
-        REJECT(q, "The volume is lost. Restore or import a copy.");
+        REFUSE(q, "The volume is lost. Restore or import a copy.");
     else if (volume_has_other_role(q->s, v))
-        REJECT(q, "The volume is reserved for the Mesos role %.*s, which is not -mesos_role.", STR_ARG(v->mesos_role));
+        REFUSE(q, "The volume is reserved for the Mesos role %.*s, which is not -mesos_role.", STR_ARG(v->mesos_role));
     else
         return v;
     return NULL;
@@ -65,9 +65,9 @@ static const struct api_persistent_volume *find_volume(struct admission *q)
 
 static bool source_ok(struct admission *q, const struct api_persistent_volume *v)
 {
-    if (v->inferred) return REJECT(q, "The volume's id is unknown until Mesos offers it. Restart the instance first.");
+    if (v->inferred) return REFUSE(q, "The volume's id is unknown until Mesos offers it. Restart the instance first.");
     if (v->state == API_VOLUME_STATE_CREATING && !v->incomplete)
-        return REJECT(q, "The volume is empty: no task has started on it yet.");
+        return REFUSE(q, "The volume is empty: no task has started on it yet.");
     return true;
 }
 
@@ -89,7 +89,7 @@ static bool may_stop(struct admission *q)
     /* Replacing the volume of an unreachable agent needs no consent: the user has given that agent up. */
     if (task_awaits_agent(q->s, writer) && !api->source_id.p) return true;
     if (!q->order->may_stop)
-        return REJECT(q, "The volume is in use: instance %d is %s on %.*s. Give --stop to restart it%s.", api->instance,
+        return REFUSE(q, "The volume is in use: instance %d is %s on %.*s. Give --stop to restart it%s.", api->instance,
                       status_name(writer->status), STR_ARG(writer->slave_host),
                       api->kind == API_TRANSFER_KIND_EXPORT ? ", or --live to copy files while they change" : "");
 
@@ -130,13 +130,13 @@ static bool admit_copy(struct admission *q, const struct api_task_config *task)
 {
     struct copy_wish *w = &q->order->wish;
     if (task) w->config = store_intern_config(q->s->store, task);
-    if (task && !w->config) return REJECT(q, "The job's configuration cannot be stored.");
+    if (task && !w->config) return REFUSE(q, "The job's configuration cannot be stored.");
     w->volume = describe_copy(q->s, &q->order->api, w->config);
 
     const char *obstacle = transfer_creation_obstacle(q->s, &w->volume);
-    if (obstacle) return REJECT(q, "Cannot create a volume of %lld MB: %s.", (long long)w->volume.size_mb, obstacle);
+    if (obstacle) return REFUSE(q, "Cannot create a volume of %lld MB: %s.", (long long)w->volume.size_mb, obstacle);
     const char *excess = transfer_size_obstacle(q->s, &q->order->api, w->volume.size_mb);
-    return !excess || REJECT(q, "Cannot move the volume: %s.", excess);
+    return !excess || REFUSE(q, "Cannot move the volume: %s.", excess);
 }
 
 /* ---------------- the kinds ---------------- */
@@ -202,9 +202,9 @@ static bool admit_export(struct admission *q)
 static bool admit_rehearsal(struct admission *q, const struct api_task_config *task)
 {
     const struct transfer_request *r = q->request;
-    if (!q->order->can_load) return REJECT(q, "A rehearsal needs a job with \"data.backup.dump\".");
+    if (!q->order->can_load) return REFUSE(q, "A rehearsal needs a job with \"data.backup.dump\".");
     if (!transfer_can_load_beside(task, q->a))
-        return REJECT(q, "The job may share sockets or files of its host with a second instance. If it does not, set "
+        return REFUSE(q, "The job may share sockets or files of its host with a second instance. If it does not, set "
                          "\"data.backup.rehearse\" to true.");
 
     struct str other = transfer_rehearsal_obstacle(q->s, r->job);
@@ -217,7 +217,7 @@ static bool admit_upgrade(struct admission *q)
 {
     const struct api_task_config *old = transfer_next_config(q->s, q->request->job, q->request->instance);
     if (!transfer_can_dump(old, q->a) || !launch_plan_make(old, q->a)->in_docker)
-        return REJECT(q, "The file has another image, and the present version cannot be dumped without its clients. "
+        return REFUSE(q, "The file has another image, and the present version cannot be dumped without its clients. "
                          "Stop them, make a dump, and name it with --id.");
     q->order->upgrade = q->request->upgrade;
     return true;
@@ -228,7 +228,7 @@ static bool admit_import(struct admission *q)
     const struct transfer_request *r = q->request;
     const struct api_task_config *task = r->task ? r->task : transfer_next_config(q->s, r->job, r->instance);
     if (!task || !task_data_mb(task) || !job_key_eq(task->job, r->job))
-        return REJECT(q, "%s is no job with \"data\". Before its first start, give its file with --job-file.",
+        return REFUSE(q, "%s is no job with \"data\". Before its first start, give its file with --job-file.",
                       job_key_text(r->job, q->a).p);
 
     q->order->can_load = (!r->task || r->new_job) && transfer_can_dump(task, q->a);
@@ -241,8 +241,8 @@ static bool admit_import(struct admission *q)
 static bool host_ok(struct admission *q, const struct api_persistent_volume *v, struct str name)
 {
     const struct api_host_attributes *host = store_host(q->s->store, name);
-    if (!host) return REJECT(q, "No agent has the host name \"%.*s\". See 'aurora agent list'.", STR_ARG(name));
-    return !str_eq(name, v->host) || REJECT(q, "The volume is on %.*s already.", STR_ARG(name));
+    if (!host) return REFUSE(q, "No agent has the host name \"%.*s\". See 'aurora agent list'.", STR_ARG(name));
+    return !str_eq(name, v->host) || REFUSE(q, "The volume is on %.*s already.", STR_ARG(name));
 }
 
 static bool admit_move(struct admission *q)
@@ -253,7 +253,7 @@ static bool admit_move(struct admission *q)
 
     /* A move would settle the choice, perhaps for the older data. */
     struct str undecided = volume_transfer_obstacle(q->s, v->job, v->instance);
-    if (undecided.p) return REJECT(q, "%s.", undecided.p);
+    if (undecided.p) return REFUSE(q, "%s.", undecided.p);
 
     q->order->api.source_id = v->id;
     q->order->wish.leaves_agent = true;
@@ -264,16 +264,16 @@ static bool admit_move(struct admission *q)
 static bool spare_ok(struct admission *q, const struct api_persistent_volume *v)
 {
     if (v->incomplete && !q->request->accepts_incomplete)
-        return REJECT(q, "The volume is an incomplete copy. If you know that it is whole, as after the restore of a "
+        return REFUSE(q, "The volume is an incomplete copy. If you know that it is whole, as after the restore of a "
                          "backup, give --force.");
 
     const struct task *writer = transfer_writer(q->s, v->job, v->instance);
     struct str misfit = writer ? volume_layout_obstacle(q->s, v, writer->config) : (struct str){ 0 };
-    if (misfit.p) return REJECT(q, "Stop the job first. %s.", misfit.p);
+    if (misfit.p) return REFUSE(q, "Stop the job first. %s.", misfit.p);
 
     struct buf why = { 0 };
     bool fits = !writer || spare_has_room(q->s, v, writer, &why) ||
-                REJECT(q, "The instance could not start on %.*s (%s). To switch anyway, stop the job first.",
+                REFUSE(q, "The instance could not start on %.*s (%s). To switch anyway, stop the job first.",
                        STR_ARG(v->host), buf_cstr(&why));
     buf_release(&why);
     return fits;
@@ -295,20 +295,20 @@ static bool admit_directory(struct admission *q)
 {
     const struct transfer_request *r = q->request;
     assert(r->kind != API_TRANSFER_KIND_MOVE);
-    if (!q->s->config.shared_storage.n) return REJECT(q, "The scheduler runs without -shared_storage.");
+    if (!q->s->config.shared_storage.n) return REFUSE(q, "The scheduler runs without -shared_storage.");
     if (!storage_key_valid(r->job))
-        return REJECT(q, "No part of a shared directory's key may start with a dot, and its name has at most %d bytes.",
+        return REFUSE(q, "No part of a shared directory's key may start with a dot, and its name has at most %d bytes.",
                       LIMIT_DATA_MOUNT_NAME_BYTES);
-    if (r->accepts_incomplete) return REJECT(q, "force and shared exclude each other.");
+    if (r->accepts_incomplete) return REFUSE(q, "force and shared exclude each other.");
 
     const struct api_shared_directory *d = directory_find(q->s->store, r->job);
-    if (d && d->deletion_id.p) return REJECT(q, "The directory is being deleted. Retry when its files are gone.");
+    if (d && d->deletion_id.p) return REFUSE(q, "The directory is being deleted. Retry when its files are gone.");
     const struct api_directory_copy *spare = directory_find_copy(d, r->volume_id);
     if (r->volume_id.n && (!spare || spare->state != API_VOLUME_STATE_READY))
-        return REJECT(q, "The directory has no spare with this id. See 'aurora volume list --shared'.");
+        return REFUSE(q, "The directory has no spare with this id. See 'aurora volume list --shared'.");
 
     if (r->kind == API_TRANSFER_KIND_EXPORT) {
-        if (d && d->lost && !spare) return REJECT(q, "The directory is lost. Restore or import a copy.");
+        if (d && d->lost && !spare) return REFUSE(q, "The directory is lost. Restore or import a copy.");
         if (spare) q->order->api.source_id = spare->id;
         q->order->spares_instance = q->order->is_live || spare;
         return true;
@@ -318,10 +318,10 @@ static bool admit_directory(struct admission *q)
     if (spare) q->order->api.target_id = spare->id;
     uint32_t n_added = spare ? 0 : 1;
     if (d && d->n_copies + n_added > LIMIT_DIRECTORY_COPIES)
-        return REJECT(q, "A directory may have %d spares. Run 'aurora volume delete --shared --id'.",
+        return REFUSE(q, "A directory may have %d spares. Run 'aurora volume delete --shared --id'.",
                       LIMIT_DIRECTORY_COPIES);
     return directory_fits(q->s->store, r->job) ||
-           REJECT(q, "The cluster has %d shared directories, which is the limit.", LIMIT_SHARED_DIRECTORIES);
+           REFUSE(q, "The cluster has %d shared directories, which is the limit.", LIMIT_SHARED_DIRECTORIES);
 }
 
 bool transfer_admit(struct sched *s, const struct transfer_request *r, struct transfer_order *ret,
@@ -352,7 +352,7 @@ bool transfer_admit(struct sched *s, const struct transfer_request *r, struct tr
         ret->spares_instance = true;
         return true;
     }
-    if (r->kind == API_TRANSFER_KIND_USE && !r->volume_id.n) return REJECT(&q, "volumeId is required.");
+    if (r->kind == API_TRANSFER_KIND_USE && !r->volume_id.n) return REFUSE(&q, "volumeId is required.");
     if (ret->api.shared) return admit_directory(&q);
     if (r->kind == API_TRANSFER_KIND_EXPORT) return admit_export(&q);
     if (r->kind == API_TRANSFER_KIND_IMPORT) return admit_import(&q);

@@ -5,8 +5,6 @@
 #include "core/operation/migrations.h"
 #include "core/transfer/transfer_impl.h"
 
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
-
 /* ---------------- arguments ---------------- */
 
 int32_t transfer_instance_of(int32_t instance, bool shared)
@@ -97,15 +95,13 @@ static void add_warnings(struct command *c, const struct api_volume_transfer *ap
     if (api->shared && !directory_find(store, api->job)) command_warn(c, STR("no job has mounted this directory yet"));
     if (api->instance <= 0 || store_instance_volume(store, api->job, api->instance)) return;
     const struct job *j = store_job(store, api->job);
-    if (!j || !store_job_instance(j, api->instance))
-        command_warn(c, arena_strf(c->a, "the job has no instance %d yet", api->instance));
+    if (!j || !store_job_instance(j, api->instance)) WARN(c, "the job has no instance %d yet", api->instance);
 }
 
 static void warn_of_release(struct command *c, const struct transfer_order *order)
 {
     struct str release = transfer_lock_forecast(c->s, order);
-    if (release.p)
-        command_warn(c, arena_strf(c->a, "the %s waits for the end of %s", transfer_noun(&order->api), release.p));
+    if (release.p) WARN(c, "the %s waits for the end of %s", transfer_noun(&order->api), release.p);
 }
 
 static void reject(struct command *c, const struct api_job_key *job, struct transfer_refusal refusal)

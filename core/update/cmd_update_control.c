@@ -19,8 +19,7 @@ static const struct api_job_update_details *find(struct command *c, const struct
     const struct api_job_update_details *d = store_update(c->s->store, key);
     if (d && d->n_update_events) return d;
     struct str job = job_key_java(key->job, c->a);
-    command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s IJobUpdateKey{job=%.*s, id=%.*s}", form, STR_ARG(job),
-                 STR_ARG(key->id.p ? key->id : STR("null")));
+    REJECT(c, "%s IJobUpdateKey{job=%.*s, id=%.*s}", form, STR_ARG(job), STR_ARG(key->id.p ? key->id : STR("null")));
     return NULL;
 }
 
@@ -36,8 +35,7 @@ static void change(struct command *c, const struct api_job_update_details *d, in
     bool unblocks = even_if_blocked && update_is_active(d) && update_when_blocked(d) != API_WHEN_BLOCKED_PROCEED;
     if ((int)from == to && !unblocks) return;
     if ((int)from != to && (to == UPDATE_NO_STATUS || !update_may_become(from, (enum api_job_update_status)to))) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Cannot transition update from %s to %s", name_of((int)from),
-                     name_of(to));
+        REJECT(c, "Cannot transition update from %s to %s", name_of((int)from), name_of(to));
         return;
     }
     if (command_is_dry(c, "change the update from %s to %s.", name_of((int)from), name_of(to))) return;
@@ -67,8 +65,8 @@ void cmd_pause_job_update(struct command *c)
 static bool may_continue(struct command *c, const struct api_job_update_details *d)
 {
     return d->n_update_events < LIMIT_UPDATE_EVENTS ||
-           command_fail(
-               c, API_RESPONSE_CODE_INVALID_REQUEST,
+           REJECT(
+               c,
                "An update must have fewer than %d state changes to continue (got %u). Abort it, and start a new one.",
                LIMIT_UPDATE_EVENTS, d->n_update_events);
 }
@@ -94,8 +92,8 @@ void cmd_promote_job_update(struct command *c)
     if (d && canary_awaits_promotion(d))
         resume(c, d, args->message.n ? args->message : STR("Promoted"), false);
     else if (d)
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The update is not waiting for a promotion: it is %s.",
-                     name_of((int)d->update->summary->state->status));
+        REJECT(c, "The update is not waiting for a promotion: it is %s.",
+               name_of((int)d->update->summary->state->status));
 }
 
 void cmd_abort_job_update(struct command *c)

@@ -220,8 +220,7 @@ static void details_by_key(struct command *c, const struct api_job_update_key *k
     const struct api_job_update_details *d = store_update(c->s->store, key);
     if (!d) {
         struct str job = job_key_java(key->job, c->a);
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Invalid update: IJobUpdateKey{job=%.*s, id=%s}",
-                     STR_ARG(job), key->id.p ? key->id.p : "null");
+        REJECT(c, "Invalid update: IJobUpdateKey{job=%.*s, id=%s}", STR_ARG(job), key->id.p ? key->id.p : "null");
         return;
     }
     struct api_get_job_update_details_result *r = ARENA_NEW(c->a, struct api_get_job_update_details_result);

@@ -61,10 +61,10 @@ static bool reach_ok(struct command *c, const struct ranges *out_of_reach)
     for (const struct api_range *r = out_of_reach->v; r < out_of_reach->v + out_of_reach->n; r++)
         for (int64_t id = r->first; id <= r->last && left; id++, left--)
             buf_addf(&ids, "%s%lld", ids.len ? ", " : "", (long long)id);
-    command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                 "The update request attempted to update specific instances, but some are irrelevant to the update and "
-                 "current job state: [%s%s]",
-                 buf_cstr(&ids), left ? "" : ", ...");
+    REJECT(c,
+           "The update request attempted to update specific instances, but some are irrelevant to the update and "
+           "current job state: [%s%s]",
+           buf_cstr(&ids), left ? "" : ", ...");
     buf_release(&ids);
     return false;
 }
@@ -85,9 +85,8 @@ static bool update_fits(struct command *c, const struct update_request *r, const
 {
     size_t bytes = initial->config_bytes + r->config->n_bytes;
     if (bytes > LIMIT_UPDATE_BYTES)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "The update is too large to be stored: its %u configurations have %zu bytes.",
-                            initial->n + 1, bytes);
+        return REJECT(c, "The update is too large to be stored: its %u configurations have %zu bytes.", initial->n + 1,
+                      bytes);
     /* Each instance gets two events, and its old task stays in the history. */
     size_t n = ranges_count(&r->diff.replacements) + r->diff.removed.n;
     return long_command_fits(c, bytes + n * (2 * UPDATE_EVENT_BYTES + TASK_BYTES_WITHOUT_CONFIG));
@@ -140,10 +139,9 @@ static bool no_active_update(struct command *c, const struct api_job_key *key)
     const struct job *job = store_job(c->s->store, key);
     if (!job || !job->active_update) return true;
     show_started(c, thrift_clone(&api_job_update_summary_desc, job->active_update->update->summary, c->a));
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "An active update already exists for this job, please terminate it before starting another. "
-                        "Active updates are those in states [ROLLING_FORWARD, ROLLING_BACK, ROLL_FORWARD_PAUSED, "
-                        "ROLL_BACK_PAUSED, ROLL_FORWARD_AWAITING_PULSE, ROLL_BACK_AWAITING_PULSE]");
+    return REJECT(c, "An active update already exists for this job, please terminate it before starting another. "
+                     "Active updates are those in states [ROLLING_FORWARD, ROLLING_BACK, ROLL_FORWARD_PAUSED, "
+                     "ROLL_BACK_PAUSED, ROLL_FORWARD_AWAITING_PULSE, ROLL_BACK_AWAITING_PULSE]");
 }
 
 /* Aurora's clients and those of earlier releases cannot ask for surge, so their updates get the job's. */
@@ -201,9 +199,8 @@ struct api_job_update_summary *update_start(struct command *c, struct update_req
         return NULL;
     }
     if (update_leaves_no_agent(c->s, r.config, &r.diff)) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "No agent in service satisfies \"where\", so the update would stop every instance. Correct "
-                     "\"where\", or use 'aurora job stop'.");
+        REJECT(c, "No agent in service satisfies \"where\", so the update would stop every instance. Correct "
+                  "\"where\", or use 'aurora job stop'.");
         return NULL;
     }
 

@@ -19,7 +19,6 @@ enum { ATTEMPT_MS = 1000 };
 struct handover {
     struct map_link by_id; /* first member */
     struct sched_timer timer;
-    char id[];
 };
 
 static bool is_worker(const struct config *config)
@@ -78,8 +77,7 @@ static bool hand_over(struct sched *s, const struct task *t)
 static void forget(struct sched *s, struct handover *h)
 {
     sched_timer_cancel(s, &h->timer);
-    map_remove(&s->handovers, &h->by_id);
-    free(h);
+    map_delete(&s->handovers, h);
 }
 
 static void on_attempt(struct sched *s, struct sched_timer *timer)
@@ -100,8 +98,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     const struct task *t = store_task(s->store, c->task->id);
     if (!t || !may_hand_over(s, t) || map_find(&s->handovers, t->id)) return;
 
-    struct handover *h = xcalloc(1, sizeof(*h) + t->id.n);
-    map_add(&s->handovers, &h->by_id, (struct str){ memcpy(h->id, t->id.p, t->id.n), t->id.n });
+    struct handover *h = map_add_new(&s->handovers, t->id, sizeof(*h));
     sched_timer_set(s, &h->timer, TIMER_NEEDS_FRAMEWORK, kill_delay_left_ms(s, t) + ATTEMPT_MS, on_attempt);
 }
 

@@ -31,8 +31,7 @@ static struct group_sizes group_sizes(const struct api_job_update_strategy *s)
 bool update_settings_ok(struct command *c, const struct update_request *r)
 {
     const struct api_job_update_settings *s = r->api->settings;
-    if (!r->api->task_config->is_service)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Updates are not supported for non-service tasks.");
+    if (!r->api->task_config->is_service) return REJECT(c, "Updates are not supported for non-service tasks.");
     if (!s) return command_fail_argument(c, "request.settings: is missing", (struct str){ 0 });
     update_backfill_strategy(r->api->settings, c->a);
     struct group_sizes sizes = group_sizes(s->update_strategy);
@@ -55,15 +54,14 @@ bool update_settings_ok(struct command *c, const struct update_request *r)
           "slaAware is true, but no task slaPolicy is specified." },
     };
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
-        if (!rules[i].ok) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s", rules[i].why_not);
+        if (!rules[i].ok) return REJECT(c, "%s", rules[i].why_not);
 
     static const char *const options[] = { OPTION_PROGRESS_DEADLINE, OPTION_CANARY };
     for (size_t i = 0; i < sizeof(options) / sizeof(*options); i++) {
         struct str value = metadata_value(r->api->metadata, r->api->n_metadata, str_c(options[i]));
         if (value.p && !option_positive(value))
-            return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                                "Metadata %s must be an integer from 1 to %d (got \"%.*s\").", options[i], INT32_MAX,
-                                STR_ARG(value));
+            return REJECT(c, "Metadata %s must be an integer from 1 to %d (got \"%.*s\").", options[i], INT32_MAX,
+                          STR_ARG(value));
     }
     return true;
 }
@@ -74,8 +72,7 @@ bool update_settings_ok(struct command *c, const struct update_request *r)
 bool update_scope_ok(struct command *c, const struct api_task_config *task, const struct api_job_update_settings *s)
 {
     if (s->n_update_only_these_instances && task_is_per_agent(task))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "An update of a job with one instance per agent covers all instances. Use update.canary.");
+        return REJECT(c, "An update of a job with one instance per agent covers all instances. Use update.canary.");
     const struct api_range *v = s->update_only_these_instances;
     for (uint32_t i = 0; i < s->n_update_only_these_instances; i++) {
         if (v[i].first > v[i].last)
@@ -91,8 +88,7 @@ bool update_scope_ok(struct command *c, const struct api_task_config *task, cons
 static bool job_ok(struct command *c, const struct api_job_update_request *r, const char *why_no_cron)
 {
     if (!command_ready(c)) return false;
-    if (store_cron_job(c->s->store, r->task_config->job))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s", why_no_cron);
+    if (store_cron_job(c->s->store, r->task_config->job)) return REJECT(c, "%s", why_no_cron);
     if (r->instance_count < 0)
         return command_fail(c, command_argument_error(c), "Invalid range: [0..%d)", r->instance_count);
     if (!per_agent_mode_ok(c, r->task_config)) return false;

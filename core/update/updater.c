@@ -488,8 +488,7 @@ static bool version_may_launch(struct sched *s, struct updater *u)
 
     struct str why = { 0 };
     enum gate_verdict v = gate_check_launch(s, u->version, &u->ticket, &why);
-    if (v != GATE_WAITS_FOR_ANSWER) buf_reset(&u->launch_obstacle);
-    buf_add_str(&u->launch_obstacle, why);
+    if (v != GATE_WAITS_FOR_ANSWER) buf_set(&u->launch_obstacle, why);
     u->may_launch = v == GATE_ALLOWS;
     if (!u->may_launch) updater_poll(s, u, v == GATE_WAITS_FOR_ANSWER ? GATE_ANSWER_MS : LAUNCH_POLL_MS);
     return u->may_launch;

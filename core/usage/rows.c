@@ -46,7 +46,7 @@ struct usage_row *usage_rows_get(struct usage_rows *rows, const char *prefix, st
     struct buf text = { 0 };
     buf_adds(&text, prefix);
     buf_add_str(&text, name);
-    struct str key = { buf_cstr(&text), (uint32_t)text.len };
+    struct str key = buf_str(&text);
 
     struct keyed_row *found = (struct keyed_row *)map_find(&rows->by_key, key);
     if (!found && map_count(&rows->by_key) < MAX_ROWS) {

@@ -94,8 +94,7 @@ static void on_next_hosts(struct sched *s, struct sched_timer *timer)
             buf_add_str(&all->hosts.silent, host->host);
             break;
         }
-        buf_reset(&all->hosts.passed);
-        buf_add_str(&all->hosts.passed, host->host);
+        buf_set(&all->hosts.passed, host->host);
     }
     sched_timer_set(s, timer, TIMER_NEEDS_NOTHING, all->hosts.silent.len ? POLL_MS : 1, on_next_hosts);
 }
@@ -107,14 +106,12 @@ struct unknown_task {
     struct map_link by_prefix; /* first member */
     int64_t returned_ms;       /* when its resources will have been offered; INT64_MAX while it runs */
     bool is_awaited;           /* the search found it; it may fill an agent that has volumes of other instances */
-    char prefix[];             /* task_id_prefix() */
 };
 
 static void forget_unknown(struct volumes *all, struct map_link *l)
 {
     all->n_awaited -= ((struct unknown_task *)l)->is_awaited;
-    map_remove(&all->unknown_tasks, l);
-    free(l);
+    map_delete(&all->unknown_tasks, l);
 }
 
 /* The master reports STAGING for a launch that no agent has seen. */
@@ -156,8 +153,7 @@ static void note_status(struct sched *s, const struct status_update *u)
     }
     if (!t) {
         if (map_count(&all->unknown_tasks) >= LIMIT_VOLUMES) forget_unknown(all, all->unknown_tasks.first);
-        t = xcalloc(1, sizeof(*t) + prefix.n);
-        map_add(&all->unknown_tasks, &t->by_prefix, (struct str){ memcpy(t->prefix, prefix.p, prefix.n), prefix.n });
+        t = map_add_new(&all->unknown_tasks, prefix, sizeof(*t));
     }
     t->returned_ms = INT64_MAX;
     if (t->is_awaited || (all->searched_ms && s->mono_ms >= all->searched_ms)) return;

@@ -68,8 +68,7 @@ static void forget_measured(struct sched *s, struct measured_volume *m)
 {
     stats_remove(s->stats, arena_strf(&s->step.scratch, METRIC_USED, m->name).p);
     stats_remove(s->stats, arena_strf(&s->step.scratch, METRIC_SIZE, m->name).p);
-    map_remove(&s->volumes->measured, &m->by_id);
-    free(m);
+    map_delete(&s->volumes->measured, m);
 }
 
 static void expire_reports(struct sched *s, struct sched_timer *t)
@@ -139,7 +138,6 @@ void volume_use_release(struct sched *s)
     sched_timer_cancel(s, &s->volumes->expiry);
     while (all->first) {
         struct map_link *m = all->first;
-        map_remove(all, m);
-        free(m);
+        map_delete(all, m);
     }
 }

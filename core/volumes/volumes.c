@@ -23,24 +23,21 @@ struct idle_volume {
     struct map_link by_id; /* first member */
     int64_t usable_ms;     /* on the monotonic clock */
     struct volume_check check;
-    char id[];
 };
 
 void volume_note_idle(struct sched *s, struct str id, int64_t busy_ms)
 {
     if (map_find(&s->volumes->idle, id)) return;
-    struct idle_volume *idle = xcalloc(1, sizeof(*idle) + id.n);
+    struct idle_volume *idle = map_add_new(&s->volumes->idle, id, sizeof(*idle));
     idle->usable_ms = s->mono_ms + busy_ms;
-    map_add(&s->volumes->idle, &idle->by_id, (struct str){ memcpy(idle->id, id.p, id.n), id.n });
 }
 
 static void forget_idle(struct sched *s, struct str id)
 {
     struct map_link *idle = map_find(&s->volumes->idle, id);
     if (!idle) return;
-    map_remove(&s->volumes->idle, idle);
     volume_check_release(&((struct idle_volume *)idle)->check);
-    free(idle);
+    map_delete(&s->volumes->idle, idle);
 }
 
 void volumes_forget_offers(struct sched *s)

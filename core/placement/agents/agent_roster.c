@@ -21,7 +21,6 @@ struct roster_entry {
     int64_t joined_ms;                         /* monotonic; 0: it was there when this leader registered */
     int64_t lost_ms;                           /* see roster_lost_ms() */
     int64_t unavailable_from_ms, announced_ms; /* of the latest inverse offer; the second is monotonic, or 0 */
-    char host[];
 };
 
 struct roster {
@@ -48,11 +47,7 @@ static void forget_id(struct roster *r, struct roster_entry *e)
 static struct roster_entry *enter_agent(struct roster *r, struct str host, struct str agent_id)
 {
     struct roster_entry *e = (struct roster_entry *)map_find(&r->hosts, host);
-    if (!e) {
-        e = xcalloc(1, sizeof(*e) + host.n + 1);
-        memcpy(e->host, host.p, host.n);
-        map_add(&r->hosts, &e->by_host, (struct str){ e->host, host.n });
-    }
+    if (!e) e = map_add_new(&r->hosts, host, sizeof(*e));
     if (e->agent_id && str_eq(e->by_id.key, agent_id)) return e;
 
     /* The agent has a new host name, so the old host is gone. */
@@ -81,8 +76,7 @@ void roster_forget(struct sched *s, struct str host)
     struct roster_entry *e = (struct roster_entry *)map_find(&s->roster->hosts, host);
     if (!e) return;
     forget_id(s->roster, e);
-    map_remove(&s->roster->hosts, &e->by_host);
-    free(e);
+    map_delete(&s->roster->hosts, e);
 }
 
 enum agent_presence roster_presence(const struct sched *s, const struct api_host_attributes *host)

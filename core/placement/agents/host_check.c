@@ -28,7 +28,6 @@ struct host_check {
     const struct task *witness; /* a counted reference, or NULL */
     struct buf agent_id;        /* whose offer is withheld */
     struct sched_timer timer;
-    char host[];
 };
 
 struct host_checks {
@@ -158,12 +157,8 @@ static const struct task *examine_offer(struct sched *s, const struct offer *o, 
     }
     if (!witness && !is_reported_lost) return NULL;
 
-    if (!c) {
-        c = xcalloc(1, sizeof(*c) + o->hostname.n + 1);
-        map_add(&all->hosts, &c->by_host, (struct str){ memcpy(c->host, o->hostname.p, o->hostname.n), o->hostname.n });
-    }
-    buf_reset(&c->agent_id);
-    buf_add_str(&c->agent_id, o->agent_id);
+    if (!c) c = map_add_new(&all->hosts, o->hostname, sizeof(*c));
+    buf_set(&c->agent_id, o->agent_id);
     if (is_reported_lost) {
         note_loss(s, c);
         return NULL;

@@ -14,7 +14,6 @@ enum { MAX_OBSTACLES = 8 };
 struct capacity {
     struct long_command command; /* first member */
     void (*done)(struct command *c, struct api_placement_plan *result);
-    struct arena arena;
     struct config *config; /* a counted reference */
     struct request request;
     int32_t *kept; /* ascending ids of the instances that stay on their agents */
@@ -41,7 +40,7 @@ static void count_obstacle(struct capacity *x, const char *reason)
     while (i < r->n_obstacles && strcmp(r->obstacles[i].reason.p, reason) != 0) i++;
     if (i == MAX_OBSTACLES) return;
 
-    if (i == r->n_obstacles) r->obstacles[r->n_obstacles++].reason = arena_str(&x->arena, str_c(reason));
+    if (i == r->n_obstacles) r->obstacles[r->n_obstacles++].reason = arena_str(&x->command.arena, str_c(reason));
     r->obstacles[i].has_agents = true;
     r->obstacles[i].agents++;
 }
@@ -138,15 +137,15 @@ static uint32_t claim_agent(struct sched *s, struct capacity *x, struct str host
         if (!job_key_eq(task_job(t), x->config->api->job)) continue;
         bool has_successor = x->replaces_in_place && t->instance_id < x->chain.size;
         if (has_successor ? t->config == x->config : !x->replaces_in_place && !will_stop(t, x)) continue;
-        claim_add(s, &claim, t->config, NULL, -1, &x->arena);
-        if (has_successor) claim_add(s, &claim, x->config, NULL, 1, &x->arena);
+        claim_add(s, &claim, t->config, NULL, -1, &x->command.arena);
+        if (has_successor) claim_add(s, &claim, x->config, NULL, 1, &x->command.arena);
     }
 
     int32_t lasting = x->result.needed - x->chain.extras;
     int32_t placed = (x->result.placeable < lasting ? x->result.placeable : lasting) - placed_before;
-    if (placed > 0) claim_add(s, &claim, x->config, &x->request, placed, &x->arena);
+    if (placed > 0) claim_add(s, &claim, x->config, &x->request, placed, &x->command.arena);
     if (claim.amounts) {
-        claim.host = arena_str(&x->arena, host);
+        claim.host = arena_str(&x->command.arena, host);
         ARRAY_GROW(x->claims.agents, x->claims.n_agents + 1, x->cap_claims);
         x->claims.agents[x->claims.n_agents++] = claim;
     }
@@ -158,7 +157,7 @@ static void on_secrets(struct sched *s, struct secret_request *r, const struct s
     (void)s;
     struct capacity *x = container_of(r, struct capacity, secrets);
     x->lacks_secrets = false;
-    x->secret_error = arena_str(&x->arena, result->error);
+    x->secret_error = arena_str(&x->command.arena, result->error);
     long_command_wake(&x->command);
 }
 
@@ -208,10 +207,8 @@ static void release_capacity(struct sched *s, struct long_command *l)
     secrets_cancel(s, &x->secrets);
     config_unref(x->config);
     aggregate_release(&x->aggregate);
-    arena_release(&x->arena);
     buf_release(&x->last_host);
     free(x->claims.agents);
-    free(x);
 }
 
 void capacity_start(struct command *c, struct config *config, uint32_t starting, struct task_list kept,
@@ -225,12 +222,12 @@ void capacity_start(struct command *c, struct config *config, uint32_t starting,
     (void)data_request_init(c->s, &x->request, config, -1);
     x->pinned = pinned;
     x->chain = chain;
-    if (chain.taken) x->chain.taken = thrift_clone(&api_agent_claims_desc, chain.taken, &x->arena);
+    if (chain.taken) x->chain.taken = thrift_clone(&api_agent_claims_desc, chain.taken, &x->command.arena);
     x->replaces_in_place = chain.extras > 0 || task_data_mb(config->api);
     x->secrets = (struct secret_request){ .task = config->api, .done = on_secrets };
     x->lacks_secrets = config_plan(config)->secrets.n > 0;
 
-    x->kept = ARENA_ARRAY(&x->arena, int32_t, kept.n);
+    x->kept = ARENA_ARRAY(&x->command.arena, int32_t, kept.n);
     bool has_limits = config_has_limit_constraint(config->api);
     for (uint32_t i = 0; i < kept.n; i++) {
         if (!kept.v[i]->slave_host.p) continue;
@@ -243,6 +240,6 @@ void capacity_start(struct command *c, struct config *config, uint32_t starting,
 
     x->result.has_needed = x->result.has_placeable = x->result.has_obstacles = true;
     x->result.needed = (int32_t)(starting + kept.n - x->n_kept) - pinned.needed;
-    x->result.obstacles = ARENA_ARRAY(&x->arena, struct api_obstacle, MAX_OBSTACLES);
+    x->result.obstacles = ARENA_ARRAY(&x->command.arena, struct api_obstacle, MAX_OBSTACLES);
     long_command_start(c, &x->command, &kind);
 }

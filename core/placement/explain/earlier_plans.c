@@ -25,8 +25,7 @@ bool claims_ok(struct command *c, const struct api_agent_claims *claims)
     for (uint32_t i = 0; claims && i < claims->n_agents; i++) {
         const struct api_agent_claim *claim = &claims->agents[i];
         if (!claim_is_valid(claim) || (i && str_cmp(claim[-1].host, claim->host) >= 0))
-            return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                                "taken.agents[%u]: must be a sum of claims from plans, in the order of hosts.", i);
+            return REJECT(c, "taken.agents[%u]: must be a sum of claims from plans, in the order of hosts.", i);
     }
     return true;
 }

@@ -232,7 +232,6 @@ static void release(struct sched *s, struct long_command *l)
     aggregate_release(&x->aggregate);
     arena_release(&x->e.arena);
     buf_release(&x->at);
-    free(x);
 }
 
 static const struct long_command_kind explain_kind = { next_slice, finish, release };

@@ -47,8 +47,8 @@ static void warn_of_cron_run(struct command *c, const struct fit_question *q, co
         for (int k = 0; k < RES_KINDS; k++) {
             milli more = next.total[k] - now.total[k];
             if (!q->request->total[k] || more > a->spare[k] || more <= a->spare[k] - q->request->total[k]) continue;
-            command_warn(c, arena_strf(c->a, "the next run of %.*s is larger, and may take the room of instance %d",
-                                       STR_ARG(j->text), q->instance));
+            WARN(c, "the next run of %.*s is larger, and may take the room of instance %d", STR_ARG(j->text),
+                 q->instance);
             return;
         }
     }
@@ -107,19 +107,17 @@ struct pinned_starts stranded_check(struct command *c, const struct config *conf
             starts.needed++;
             starts.placeable += !why.len;
             if (why.len && starts.needed - starts.placeable <= MAX_NAMED)
-                command_warn(c, arena_strf(c->a, "instance %d cannot start now on %.*s, where its volume is: %s",
-                                           v->instance, STR_ARG(v->host), buf_cstr(&why)));
+                WARN(c, "instance %d cannot start now on %.*s, where its volume is: %s", v->instance, STR_ARG(v->host),
+                     buf_cstr(&why));
         }
         const struct api_host_attributes *host = store_host(s->store, v->host);
         if (host && config_has_limit_constraint(config->api)) aggregate_add(&siblings, host, 1);
     }
 
     if (starts.needed - starts.placeable > MAX_NAMED)
-        command_warn(c, arena_strf(c->a, "%d instances in all cannot start now where their volumes are",
-                                   starts.needed - starts.placeable));
+        WARN(c, "%d instances in all cannot start now where their volumes are", starts.needed - starts.placeable);
     if (n_left_behind)
-        command_warn(c, arena_strf(c->a, "%s will be unused, and kept until 'aurora volume delete'",
-                                   command_count(c, n_left_behind, "volume")));
+        WARN(c, "%s will be unused, and kept until 'aurora volume delete'", command_count(c, n_left_behind, "volume"));
     while (growths.first) map_remove(&growths, growths.first);
     aggregate_release(&siblings);
     buf_release(&why);

@@ -27,14 +27,6 @@ struct held_host {
     struct sched_timer release; /* set when a hold has ended or shrunk */
 };
 
-/* Allocates an entry of this size that begins with its link, and a copy of the key. */
-static void *add_entry(struct map *map, struct str key, size_t size)
-{
-    struct map_link *entry = xcalloc(1, size + key.n + 1);
-    map_add(map, entry, (struct str){ memcpy((char *)entry + size, key.p, key.n), key.n });
-    return entry;
-}
-
 static struct held_host *find_host(const struct sched *s, struct str name)
 {
     const struct map *hosts = &s->placement->holds.hosts;
@@ -44,7 +36,7 @@ static struct held_host *find_host(const struct sched *s, struct str name)
 static struct held_host *get_host(struct sched *s, struct str name)
 {
     struct held_host *host = find_host(s, name);
-    return host ? host : add_entry(&s->placement->holds.hosts, name, sizeof(*host));
+    return host ? host : map_add_new(&s->placement->holds.hosts, name, sizeof(*host));
 }
 
 static void on_release(struct sched *s, struct sched_timer *t)
@@ -61,8 +53,7 @@ static void on_release(struct sched *s, struct sched_timer *t)
     host->is_releasing = false;
     if (host->holds || host->is_awaited) return;
     sched_timer_cancel(s, t);
-    map_remove(&s->placement->holds.hosts, &host->by_name);
-    free(host);
+    map_delete(&s->placement->holds.hosts, host);
 }
 
 /* Shows withheld agents to the groups again, from a timer: offers must not move while a group is evaluated. */
@@ -155,7 +146,7 @@ struct hold *hold_new(struct sched *s, const struct config *config, int32_t inst
     struct holds *all = &s->placement->holds;
     struct hold *h;
     if (state == HOLD_PLACE)
-        h = add_entry(&all->by_instance, instance_key(s, config->api->job, instance), sizeof(*h));
+        h = map_add_new(&all->by_instance, instance_key(s, config->api->job, instance), sizeof(*h));
     else
         h = xcalloc(1, sizeof(*h));
     h->config = config_ref((struct config *)config);
@@ -671,5 +662,5 @@ void holds_note_rejection(struct sched *s, const struct fit_answer *a)
     struct held_host *host = find_host(s, a->agent.host->host);
     if (!host || !a->agent.id.p || map_find(&host->withheld, a->agent.id)) return;
     if (a->hold || host->is_awaited || holds_have_doubts(s, a->agent.host->host))
-        (void)add_entry(&host->withheld, a->agent.id, sizeof(struct map_link));
+        (void)map_add_new(&host->withheld, a->agent.id, sizeof(struct map_link));
 }

@@ -103,8 +103,7 @@ static void sweep_records(struct sched *s, struct sched_timer *timer)
     for (int n = 0; r && n < RECORDS_PER_STEP; n++) {
         const struct api_feature_record *next = store_next_record(s->store, KIND, r);
         if (still_counts(s, r->kept_port)) {
-            buf_reset(&all->last_key);
-            buf_add_str(&all->last_key, r->key);
+            buf_set(&all->last_key, r->key);
         } else {
             free_port(s, r);
         }

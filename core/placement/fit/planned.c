@@ -8,7 +8,6 @@
 struct planned_job {
     struct map_link by_text; /* first member */
     struct planned_place *places;
-    char text[];
 };
 
 struct planned_place {
@@ -33,8 +32,7 @@ static void free_place(struct sched *s, struct planned_place *p)
     assert(p->job->places != p || p->next_of_job || p->prev_of_job == p);
     DL_DELETE2(p->job->places, p, prev_of_job, next_of_job);
     if (!p->job->places) {
-        map_remove(&s->placement->planned, &p->job->by_text);
-        free(p->job);
+        map_delete(&s->placement->planned, p->job);
     }
     free(p);
 }
@@ -68,10 +66,7 @@ void planned_add(struct sched *s, struct planned_places *all, const struct task 
 {
     struct str text = store_job_of(leaving)->text;
     struct planned_job *job = (struct planned_job *)map_find(&s->placement->planned, text);
-    if (!job) {
-        job = xcalloc(1, sizeof(*job) + text.n);
-        map_add(&s->placement->planned, &job->by_text, (struct str){ memcpy(job->text, text.p, text.n), text.n });
-    }
+    if (!job) job = map_add_new(&s->placement->planned, text, sizeof(*job));
 
     struct hold *h = hold_new(s, leaving->config, leaving->instance_id, HOLD_PLANNED);
     h->predecessor = task_ref(leaving);

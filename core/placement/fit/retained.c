@@ -17,7 +17,6 @@ struct retention {
     const struct api_job_update_details *update; /* in the store */
     struct map holds;                            /* by instance number */
     struct sched_timer lapse;
-    char job[];
 };
 
 static struct hold *find_hold(const struct retention *r, int32_t instance)
@@ -267,9 +266,8 @@ static void inherit(struct sched *s, struct retention *r, const struct job *j, c
 void retained_begin(struct sched *s, const struct job *j)
 {
     assert(j->active_update);
-    struct retention *r = xcalloc(1, sizeof(*r) + j->text.n);
+    struct retention *r = map_add_new(&s->placement->retentions, j->text, sizeof(*r));
     r->update = j->active_update;
-    map_add(&s->placement->retentions, &r->by_job, (struct str){ memcpy(r->job, j->text.p, j->text.n), j->text.n });
     if (!r->update->n_instance_events) return;
 
     inherit(s, r, j, store_job_last_terminal(j));
@@ -286,8 +284,7 @@ void retained_end(struct sched *s, struct str job)
     if (!r) return;
     while (r->holds.first) drop_hold(s, r, (struct hold *)r->holds.first);
     sched_timer_cancel(s, &r->lapse);
-    map_remove(&s->placement->retentions, &r->by_job);
-    free(r);
+    map_delete(&s->placement->retentions, r);
 }
 
 void retained_release(struct sched *s)

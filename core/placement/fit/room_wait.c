@@ -281,8 +281,7 @@ void room_wait_take_turn(struct sched *s, struct room_wait *w)
     w->needs_removals = best.verdict != FIT_YES;
     enum room_status before = w->status, status = judge(s, &w->request, &q, &best, is_final);
     if (status == ROOM_MISSING && (has_seen_all || before != ROOM_MISSING)) {
-        buf_reset(&w->misfit);
-        buf_add_str(&w->misfit, fit_describe_misfit(s, &best));
+        buf_set(&w->misfit, fit_describe_misfit(s, &best));
     }
 
     if (status == ROOM_READY) {

@@ -23,7 +23,6 @@ struct declined_offer {
     milli free[2][RES_KINDS];
     uint64_t n_events; /* wakeups.n_events when the offer was declined */
     int64_t due_ms;    /* when it should have returned, on the monotonic clock */
-    char agent_id[];
 };
 
 static struct wakeups *wakeups_of(const struct sched *s)
@@ -106,12 +105,6 @@ static void unlink_wait(struct wakeups *all, struct room_wait *w)
     DL_DELETE(*list, w);
 }
 
-static void forget_declined(struct wakeups *all, struct map_link *declined)
-{
-    map_remove(&all->declined, declined);
-    free(declined);
-}
-
 void wakeups_add(struct sched *s, struct room_wait *w)
 {
     struct wakeups *all = wakeups_of(s);
@@ -136,7 +129,7 @@ void wakeups_remove(struct sched *s, struct room_wait *w)
 void wakeups_release(struct sched *s)
 {
     struct wakeups *all = wakeups_of(s);
-    while (all->declined.first) forget_declined(all, all->declined.first);
+    map_delete_all(&all->declined);
 }
 
 void wakeups_search_again(struct sched *s, struct room_wait *w)
@@ -225,14 +218,13 @@ void wakeups_on_declined(struct sched *s, const struct held_offer *o)
     struct wakeups *all = wakeups_of(s);
     struct str id = o->offer.agent_id;
     while (all->declined.first && !wakeups_awaits_offer(s, all->declined.first->key))
-        forget_declined(all, all->declined.first);
+        map_delete(&all->declined, all->declined.first);
     if (map_find(&all->declined, id)) return;
 
-    struct declined_offer *d = xcalloc(1, sizeof(*d) + id.n);
+    struct declined_offer *d = map_add_new(&all->declined, id, sizeof(*d));
     memcpy(d->free, o->traits.free, sizeof(d->free));
     d->n_events = all->n_events;
     d->due_ms = s->mono_ms + s->config.offer_filter_duration + s->config.max_offer_wait;
-    map_add(&all->declined, &d->by_agent, (struct str){ memcpy(d->agent_id, id.p, id.n), id.n });
 }
 
 const milli *wakeups_declined_amounts(const struct sched *s, struct str agent_id, bool revocable)
@@ -255,7 +247,7 @@ void wakeups_on_offer(struct sched *s, const struct held_offer *o)
     struct declined_offer *d = (struct declined_offer *)map_find(&all->declined, o->offer.agent_id);
     bool is_same = d && memcmp(d->free, o->traits.free, sizeof(d->free)) == 0;
     bool is_known = is_same && d->n_events == all->n_events;
-    if (d) forget_declined(all, &d->by_agent);
+    if (d) map_delete(&all->declined, &d->by_agent);
     if (is_known || !has_waits(all)) return;
 
     all->n_events += !is_same;

@@ -261,8 +261,7 @@ bool victim_index_fill(struct sched *s, uint32_t *looks, uint32_t limit)
         if (!n) break;
         fetch_hosts(s, hosts, n);
         while (done < n && *looks < limit) *looks += 1 + fill_host(s, hosts[done++]);
-        buf_reset(&x->at);
-        buf_add_str(&x->at, hosts[done - 1]->host);
+        buf_set(&x->at, hosts[done - 1]->host);
     }
     return x->is_complete;
 }

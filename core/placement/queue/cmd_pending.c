@@ -25,7 +25,7 @@ static struct str reason_of(struct command *c, const struct task *t, struct know
     group_reason(g, ",", &b);
     known = ARENA_NEW(&c->s->step.scratch, struct known_reason);
     known->group = g;
-    known->text = arena_str(c->a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
+    known->text = arena_str(c->a, buf_str(&b));
     HASH_ADD_PTR(*all, group, known);
     buf_release(&b);
     return known->text;
@@ -125,8 +125,8 @@ void cmd_get_pending_reason(struct command *c)
     }
     if (q->n_slave_hosts || q->n_statuses) {
         struct str text = thrift_describe(&api_task_query_desc, args->query, c->a);
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s in %.*s",
-                     q->n_slave_hosts ? "SlaveHosts are not supported" : "Statuses is not supported", STR_ARG(text));
+        REJECT(c, "%s in %.*s", q->n_slave_hosts ? "SlaveHosts are not supported" : "Statuses is not supported",
+               STR_ARG(text));
         return;
     }
     enum api_schedule_status pending = API_SCHEDULE_STATUS_PENDING;

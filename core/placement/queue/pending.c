@@ -388,8 +388,7 @@ static bool awaits_dump(struct sched *s, struct group *g)
 {
     enum { POLL_MS = 1000 };
     if (g->config->api->is_service) return false;
-    buf_reset(&g->data.obstacle);
-    buf_add_str(&g->data.obstacle, lock_delay_of_run(s, g->config->api->job));
+    buf_set(&g->data.obstacle, lock_delay_of_run(s, g->config->api->job));
     if (g->data.obstacle.len) pending_try_after(s, g, POLL_MS);
     return g->data.obstacle.len > 0;
 }

@@ -55,7 +55,7 @@ bool pending_groups_gather(struct pending_groups *groups, struct cursor *c, cons
                                         .n_tasks = g->n_tasks,
                                         .number = groups->n++,
                                         .penalty_ms = g->penalty_ms,
-                                        .reason = arena_str(a, (struct str){ buf_cstr(&reason), (uint32_t)reason.len }),
+                                        .reason = arena_str(a, buf_str(&reason)),
                                         .config_hash = g->config->hash,
                                         .has_reservation = g->key != g->config };
         *(groups->first ? &groups->last->next : &groups->first) = copy;

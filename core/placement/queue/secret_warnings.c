@@ -8,7 +8,6 @@
 struct secret_check {
     struct long_command command;
     struct secret_request request;
-    struct arena arena;
     bool is_read;
     struct str warning; /* unset: none */
 };
@@ -18,10 +17,11 @@ static void on_read(struct sched *s, struct secret_request *r, const struct secr
     (void)s;
     struct secret_check *x = container_of(r, struct secret_check, request);
     if (result->error.p)
-        x->warning = arena_str(&x->arena, result->error);
+        x->warning = arena_str(&x->command.arena, result->error);
     else if (!r->task && result->overrides_stored)
-        x->warning = arena_strf(&x->arena, "tasks do not get this value while -secrets_dir has a file for %s/%s",
-                                r->role.p, r->name.p);
+        x->warning =
+            arena_strf(&x->command.arena, "tasks do not get this value while -secrets_dir has a file for %s/%s",
+                       r->role.p, r->name.p);
 
     x->is_read = true;
     long_command_wake(&x->command);
@@ -45,8 +45,6 @@ static void release_check(struct sched *s, struct long_command *l)
 {
     struct secret_check *x = container_of(l, struct secret_check, command);
     secrets_cancel(s, &x->request);
-    arena_release(&x->arena);
-    free(x);
 }
 
 static void start_check(struct command *c, const struct api_task_config *task, struct str role, struct str name)
@@ -58,10 +56,10 @@ static void start_check(struct command *c, const struct api_task_config *task, s
     if (!long_commands_have_room(c->s)) return;
 
     struct secret_check *x = xcalloc(1, sizeof(*x));
-    x->request = (struct secret_request){ .role = arena_str(&x->arena, role),
-                                          .name = arena_str(&x->arena, name),
+    x->request = (struct secret_request){ .role = arena_str(&x->command.arena, role),
+                                          .name = arena_str(&x->command.arena, name),
                                           .done = on_read };
-    if (task) x->request.task = thrift_clone(&api_task_config_desc, task, &x->arena);
+    if (task) x->request.task = thrift_clone(&api_task_config_desc, task, &x->command.arena);
     command_fix_revision(c);
     long_command_start(c, &x->command, &kind);
 }

@@ -102,8 +102,7 @@ bool data_ready(struct sched *s, struct group *g)
     const struct held_offer *o = v ? data_agent(s, v) : NULL;
     bool is_offered = o && volume_in_offer(v, &o->offer);
     bool creates = !v || (v->state == API_VOLUME_STATE_CREATING && !g->data.n_attempts && !is_offered);
-    buf_reset(&g->data.obstacle);
-    buf_add_str(&g->data.obstacle, volume_transfer_obstacle(s, g->config->api->job, g->data.instance));
+    buf_set(&g->data.obstacle, volume_transfer_obstacle(s, g->config->api->job, g->data.instance));
     if (creates && !g->data.obstacle.len)
         buf_add_str(&g->data.obstacle, volume_creation_obstacle(s, g->config, g->data.instance));
     if (v && !g->data.obstacle.len) buf_add_str(&g->data.obstacle, volume_check_obstacle(s, v, g->config));

@@ -86,9 +86,8 @@ static struct storage_check *add_check(struct sched *s, struct config *config, s
 static void remove_check(struct sched *s, struct storage_check *check)
 {
     sched_timer_cancel(s, &check->timer);
-    map_remove(&s->storage_checks->by_key, &check->by_key);
     config_unref(check->config);
-    free(check);
+    map_delete(&s->storage_checks->by_key, check);
 }
 
 /* ---------------- scripts ---------------- */
@@ -290,8 +289,7 @@ bool storage_misses_directory(const struct sched *s, const struct api_job_key *k
 
 bool storage_ready(struct sched *s, struct group *g)
 {
-    buf_reset(&g->data.obstacle);
-    buf_add_str(&g->data.obstacle, directories_obstacle(s, g->config));
+    buf_set(&g->data.obstacle, directories_obstacle(s, g->config));
     if (g->data.obstacle.len) pending_try_after(s, g, OBSTACLE_POLL_MS);
     return !g->data.obstacle.len;
 }
