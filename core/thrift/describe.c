@@ -8,40 +8,21 @@ static void write_struct(struct buf *out, const struct tdesc *d, const void *obj
 /* v points to the value, also if it is a struct. */
 static void write_value(struct buf *out, const struct ttypedesc *t, const void *v)
 {
-    int64_t i = 0;
-    switch (t->type) {
-    case TT_BOOL:
-        buf_adds(out, *(const bool *)v ? "true" : "false");
-        return;
-    case TT_DOUBLE:
-        java_double(out, *(const double *)v);
-        return;
-    case TT_STRING: {
-        struct arena a = { 0 };
-        buf_add_str(out, tvalue_str(t, v, &a));
-        arena_release(&a);
-        return;
-    }
-    case TT_STRUCT:
-        write_struct(out, t->st, v);
-        return;
-    case TT_I8:
-        i = (int64_t) * (const int8_t *)v;
-        break;
-    case TT_I16:
-        i = *(const int16_t *)v;
-        break;
-    case TT_I64:
-        i = *(const int64_t *)v;
-        break;
-    default: /* containers of containers do not exist */
-        i = *(const int32_t *)v;
-    }
-    const char *name = t->en ? tenum_name(t->en, (int32_t)i) : NULL;
+    const char *name = t->en ? tenum_name(t->en, *(const int32_t *)v) : NULL;
+    struct arena a = { 0 };
     if (name)
         buf_adds(out, name);
+    else if (t->type == TT_BOOL)
+        buf_adds(out, *(const bool *)v ? "true" : "false");
+    else if (t->type == TT_DOUBLE)
+        java_double(out, *(const double *)v);
+    else if (t->type == TT_STRING)
+        buf_add_str(out, tvalue_str(t, v, &a));
+    else if (t->type == TT_STRUCT)
+        write_struct(out, t->st, v);
     else
-        text_i64(out, i);
+        text_i64(out, tvalue_integer(t, v));
+    arena_release(&a);
 }
 
 static void write_container(struct buf *out, const struct tfield *f, const void *obj)

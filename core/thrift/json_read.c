@@ -96,7 +96,7 @@ static int read_numeral(struct reader *r, const struct place *p, const char *wro
 }
 
 /* Accepts integers that are written as 5.0 or 1e3. */
-static int read_integer(struct reader *r, const struct place *p, int64_t min, int64_t max, int64_t *ret)
+static int read_integer(struct reader *r, const struct place *p, const struct ttypedesc *t, void *ret)
 {
     struct str s = { 0 };
     int64_t v;
@@ -109,9 +109,7 @@ static int read_integer(struct reader *r, const struct place *p, int64_t min, in
         if (fabs(d) > 0x1p53) return fail(r, p, ERR_INVALID, "out of range");
         v = (int64_t)d;
     }
-    if (v < min || v > max) return fail(r, p, ERR_INVALID, "out of range");
-    *ret = v;
-    return 0;
+    return tvalue_set_integer(t, ret, v) ? 0 : fail(r, p, ERR_INVALID, "out of range");
 }
 
 static int read_double(struct reader *r, const struct place *p, double *ret)
@@ -176,18 +174,13 @@ static int read_string(struct reader *r, const struct place *p, bool is_binary, 
 
 /* A name, or a number, since values without a name are written as numbers. Returns ERR_NOT_FOUND for an unknown name
  * and has consumed it then. */
-static int read_enum(struct reader *r, const struct place *p, const struct tenum *e, int32_t *ret)
+static int read_enum(struct reader *r, const struct place *p, const struct ttypedesc *t, int32_t *ret)
 {
-    if (is_number_next(r)) {
-        int64_t v = 0;
-        int err = read_integer(r, p, INT32_MIN, INT32_MAX, &v);
-        *ret = (int32_t)v;
-        return err;
-    }
+    if (is_number_next(r)) return read_integer(r, p, t, ret);
     struct str name;
     if (!jsonin_is_string(&r->in)) return wrong_kind(r, p, "not a name");
     int err = check(r, p, jsonin_borrow_string(&r->in, &name));
-    return err ? err : tenum_value(e, name, ret);
+    return err ? err : tenum_value(t->en, name, ret);
 }
 
 static int read_struct(struct reader *r, const struct place *p, const struct tdesc *d, void *obj);
@@ -195,39 +188,11 @@ static int read_struct(struct reader *r, const struct place *p, const struct tde
 /* v points to where the value goes. If it is a struct, it is zeroed. */
 static int read_value(struct reader *r, const struct place *p, const struct ttypedesc *t, void *v)
 {
-    int64_t i = 0;
-    int err;
-    switch (t->type) {
-    case TT_BOOL:
-        return read_bool(r, p, v);
-    case TT_I8:
-        err = read_integer(r, p, INT8_MIN, INT8_MAX, &i);
-        *(int8_t *)v = (int8_t)i;
-        return err;
-    case TT_I16:
-        err = read_integer(r, p, INT16_MIN, INT16_MAX, &i);
-        *(int16_t *)v = (int16_t)i;
-        return err;
-    case TT_I32:
-        if (t->en) return read_enum(r, p, t->en, v);
-        err = read_integer(r, p, INT32_MIN, INT32_MAX, &i);
-        *(int32_t *)v = (int32_t)i;
-        return err;
-    case TT_I64:
-        return read_integer(r, p, INT64_MIN, INT64_MAX, v);
-    case TT_DOUBLE:
-        return read_double(r, p, v);
-    case TT_STRING:
-        return read_string(r, p, t->is_binary, v);
-    case TT_STRUCT:
-        return read_struct(r, p, t->st, v);
-    case TT_STOP:
-    case TT_MAP:
-    case TT_SET:
-    case TT_LIST:
-        break;
-    }
-    return ERR_UNSUPPORTED;
+    if (t->type == TT_STRUCT) return read_struct(r, p, t->st, v);
+    if (t->type == TT_STRING) return read_string(r, p, t->is_binary, v);
+    if (t->type == TT_DOUBLE) return read_double(r, p, v);
+    if (t->type == TT_BOOL) return read_bool(r, p, v);
+    return t->en ? read_enum(r, p, t, v) : read_integer(r, p, t, v);
 }
 
 static int unknown_name(struct reader *r, const struct place *p)

@@ -15,22 +15,17 @@ static int write_struct(struct buf *out, const struct tdesc *d, const void *obj,
 
 static void write_integer(struct buf *out, const struct ttypedesc *t, int64_t v, int flags)
 {
-    const char *name = t->en && !(flags & JSON_SIMPLE) ? tenum_name(t->en, (int32_t)v) : NULL;
-    if (!name) {
-        text_i64(out, v);
-        return;
-    }
-    buf_addc(out, '"');
-    buf_adds(out, name);
-    buf_addc(out, '"');
-}
-
-static void write_bool(struct buf *out, bool v, int flags)
-{
-    if (flags & JSON_SIMPLE)
-        buf_addc(out, v ? '1' : '0');
-    else
+    bool is_simple = flags & JSON_SIMPLE;
+    const char *name = t->en && !is_simple ? tenum_name(t->en, (int32_t)v) : NULL;
+    if (name) {
+        buf_addc(out, '"');
+        buf_adds(out, name);
+        buf_addc(out, '"');
+    } else if (t->type == TT_BOOL && !is_simple) {
         buf_adds(out, v ? "true" : "false");
+    } else {
+        text_i64(out, v);
+    }
 }
 
 static int write_string(struct buf *out, struct str s, bool is_binary, int flags)
@@ -57,40 +52,17 @@ static int write_long_string(struct buf *out, const struct long_str *s, int flag
 /* v points to the value, also if it is a struct. */
 static int write_value(struct buf *out, const struct ttypedesc *t, const void *v, int flags)
 {
-    switch (t->type) {
-    case TT_BOOL:
-        write_bool(out, *(const bool *)v, flags);
-        return 0;
-    case TT_I8:
-        write_integer(out, t, *(const int8_t *)v, flags);
-        return 0;
-    case TT_I16:
-        write_integer(out, t, *(const int16_t *)v, flags);
-        return 0;
-    case TT_I32:
-        write_integer(out, t, *(const int32_t *)v, flags);
-        return 0;
-    case TT_I64:
-        write_integer(out, t, *(const int64_t *)v, flags);
-        return 0;
-    case TT_DOUBLE:
-        if (*(const double *)v - *(const double *)v == 0)
-            java_double(out, *(const double *)v);
-        else
-            buf_adds(out, "null");
-        return 0;
-    case TT_STRING:
-        if (t->is_long) return write_long_string(out, v, flags);
-        return write_string(out, *(const struct str *)v, t->is_binary, flags);
-    case TT_STRUCT:
-        return write_struct(out, t->st, v, flags);
-    case TT_STOP:
-    case TT_MAP:
-    case TT_SET:
-    case TT_LIST:
-        break;
-    }
-    return ERR_UNSUPPORTED; /* unreachable: the generator refuses containers of containers */
+    if (t->type == TT_STRUCT) return write_struct(out, t->st, v, flags);
+    if (t->is_long) return write_long_string(out, v, flags);
+    if (t->type == TT_STRING) return write_string(out, *(const struct str *)v, t->is_binary, flags);
+
+    if (t->type != TT_DOUBLE)
+        write_integer(out, t, tvalue_integer(t, v), flags);
+    else if (*(const double *)v - *(const double *)v == 0)
+        java_double(out, *(const double *)v);
+    else
+        buf_adds(out, "null");
+    return 0;
 }
 
 static void begin_field(struct buf *out, const struct tfield *f, bool is_first)

@@ -113,31 +113,13 @@ static int compare_doubles(const void *x, const void *y)
 /* x and y point to elements. */
 static int compare_values(const struct ttypedesc *t, const void *x, const void *y)
 {
-    switch (t->type) {
-    case TT_BOOL:
-        return COMPARE(*(const bool *)x, *(const bool *)y);
-    case TT_I8:
-        return COMPARE(*(const int8_t *)x, *(const int8_t *)y);
-    case TT_I16:
-        return COMPARE(*(const int16_t *)x, *(const int16_t *)y);
-    case TT_I32:
-        return COMPARE(*(const int32_t *)x, *(const int32_t *)y);
-    case TT_I64:
-        return COMPARE(*(const int64_t *)x, *(const int64_t *)y);
-    case TT_DOUBLE:
-        return compare_doubles(x, y);
-    case TT_STRING:
-        if (t->is_long) return long_str_cmp(*(const struct long_str *)x, *(const struct long_str *)y);
-        return str_cmp(*(const struct str *)x, *(const struct str *)y);
-    case TT_STRUCT:
-        return thrift_compare(t->st, x, y);
-    case TT_STOP:
-    case TT_MAP:
-    case TT_SET:
-    case TT_LIST:
-        break;
-    }
-    abort();
+    if (t->type == TT_STRUCT) return thrift_compare(t->st, x, y);
+    if (t->is_long) return long_str_cmp(*(const struct long_str *)x, *(const struct long_str *)y);
+    if (t->type == TT_STRING) return str_cmp(*(const struct str *)x, *(const struct str *)y);
+    if (t->type == TT_DOUBLE) return compare_doubles(x, y);
+
+    int64_t a = tvalue_integer(t, x), b = tvalue_integer(t, y);
+    return COMPARE(a, b);
 }
 
 static int compare_arrays(const struct ttypedesc *t, const char *x, uint32_t nx, const char *y, uint32_t ny)

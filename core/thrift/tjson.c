@@ -76,50 +76,21 @@ static int write_string(struct buf *out, struct str s, bool is_binary)
     return 0;
 }
 
-static int write_long_string(struct buf *out, const struct long_str *s)
-{
-    struct arena a = { 0 };
-    int err = write_string(out, long_str_join(*s, &a), false);
-    arena_release(&a);
-    return err;
-}
-
 static int write_struct(struct buf *out, const struct tdesc *d, const void *obj);
 
 /* v points to the value, also if it is a struct. */
-static int write_value(struct buf *out, const struct ttypedesc *t, const void *v)
+static int write_value(struct buf *out, const struct ttypedesc *t, const void *v, int flags)
 {
-    switch (t->type) {
-    case TT_BOOL:
-        buf_addc(out, *(const bool *)v ? '1' : '0');
-        return 0;
-    case TT_I8:
-        text_i64(out, *(const int8_t *)v);
-        return 0;
-    case TT_I16:
-        text_i64(out, *(const int16_t *)v);
-        return 0;
-    case TT_I32:
-        text_i64(out, *(const int32_t *)v);
-        return 0;
-    case TT_I64:
-        text_i64(out, *(const int64_t *)v);
-        return 0;
-    case TT_DOUBLE:
+    if (t->type == TT_STRUCT) return write_struct(out, t->st, v);
+    if (t->is_long) return json_syntax.write_value(out, t, v, JSON_PLAIN);
+    if (t->type == TT_STRING) return write_string(out, *(const struct str *)v, t->is_binary);
+
+    (void)flags;
+    if (t->type == TT_DOUBLE)
         write_double(out, *(const double *)v);
-        return 0;
-    case TT_STRING:
-        if (t->is_long) return write_long_string(out, v);
-        return write_string(out, *(const struct str *)v, t->is_binary);
-    case TT_STRUCT:
-        return write_struct(out, t->st, v);
-    case TT_STOP:
-    case TT_MAP:
-    case TT_SET:
-    case TT_LIST:
-        break;
-    }
-    return ERR_UNSUPPORTED; /* unreachable: the generator refuses containers of containers */
+    else
+        text_i64(out, tvalue_integer(t, v));
+    return 0;
 }
 
 /* Writes the elements of a list or set, each with a comma before it, or the entries of a map as members of an
@@ -134,7 +105,7 @@ static int write_elements(struct buf *out, const struct tfield *f, const void *o
         if (!keys || i) buf_addc(out, ',');
         int err = keys ? write_string(out, keys[i], false) : 0;
         if (err == 0 && keys) buf_addc(out, ':');
-        if (err == 0) err = write_value(out, t->elem, v + i * size);
+        if (err == 0) err = write_value(out, t->elem, v + i * size, 0);
         if (err) return err;
     }
     return 0;
@@ -173,7 +144,7 @@ static int write_struct(struct buf *out, const struct tdesc *d, const void *obj)
         if (!tfield_is_set(f, obj)) continue;
         write_field_head(out, written++ == 0, f->id, f->type.type);
         const void *v = tfield_value(f, obj);
-        int err = ttype_is_container(f->type.type) ? write_container(out, f, obj) : write_value(out, &f->type, v);
+        int err = ttype_is_container(f->type.type) ? write_container(out, f, obj) : write_value(out, &f->type, v, 0);
         if (err) return err;
         buf_addc(out, '}');
     }
@@ -228,12 +199,6 @@ static void begin_field(struct buf *out, const struct tfield *f, bool is_first)
     write_field_head(out, is_first, f->id, f->type.type);
 }
 
-static int write_whole_value(struct buf *out, const struct ttypedesc *t, const void *v, int flags)
-{
-    (void)flags;
-    return write_value(out, t, v);
-}
-
 const struct tsyntax tjson_syntax = {
     .struct_begin = { "{", 1 },
     .struct_end = { "}", 1 },
@@ -245,7 +210,7 @@ const struct tsyntax tjson_syntax = {
     .after_key = { ":", 1 },
     .begin_field = begin_field,
     .begin_container = begin_container,
-    .write_value = write_whole_value,
+    .write_value = write_value,
     .begin_reply = begin_reply,
     .reply_end = { "}}]", 3 },
 };
@@ -312,40 +277,14 @@ static int read_struct(struct jsonin *in, const struct tdesc *d, void *obj);
 /* v points to where the value goes. If it is a struct, it is zeroed. */
 static int read_value(struct jsonin *in, const struct ttypedesc *t, void *v)
 {
-    int64_t i = 0;
-    int err;
-    switch (t->type) {
-    case TT_BOOL:
-        err = read_integer(in, 0, 1, &i);
-        *(bool *)v = i;
-        return err;
-    case TT_I8:
-        err = read_integer(in, INT8_MIN, INT8_MAX, &i);
-        *(int8_t *)v = (int8_t)i;
-        return err;
-    case TT_I16:
-        err = read_integer(in, INT16_MIN, INT16_MAX, &i);
-        *(int16_t *)v = (int16_t)i;
-        return err;
-    case TT_I32:
-        err = read_integer(in, INT32_MIN, INT32_MAX, &i);
-        *(int32_t *)v = (int32_t)i;
-        return err;
-    case TT_I64:
-        return read_integer(in, INT64_MIN, INT64_MAX, v);
-    case TT_DOUBLE:
-        return read_double(in, v);
-    case TT_STRING:
-        return read_string(in, t->is_binary, v);
-    case TT_STRUCT:
-        return read_struct(in, t->st, v);
-    case TT_STOP:
-    case TT_MAP:
-    case TT_SET:
-    case TT_LIST:
-        break;
-    }
-    return ERR_UNSUPPORTED;
+    if (t->type == TT_STRUCT) return read_struct(in, t->st, v);
+    if (t->type == TT_STRING) return read_string(in, t->is_binary, v);
+    if (t->type == TT_DOUBLE) return read_double(in, v);
+
+    int64_t n;
+    int err = read_integer(in, INT64_MIN, INT64_MAX, &n);
+    if (err) return err;
+    return tvalue_set_integer(t, v, n) ? 0 : ERR_MALFORMED;
 }
 
 /* Reads the types and the size of a container, and checks that the input can hold as many elements. */

@@ -1,3 +1,4 @@
+#include "core/base/endian.h"
 #include "core/thrift/tscan.h"
 
 /* What `head` is. Old messages have no version and begin with the length of the name. */
@@ -14,11 +15,6 @@ void tscan_begin(struct tscan *s)
 {
     *s = (struct tscan){ 0 };
     want(s, PART_VERSION, 4);
-}
-
-static uint32_t number(const uint8_t *p)
-{
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
 }
 
 /* The size of a value of this type, or 0 if it varies. */
@@ -63,7 +59,7 @@ static bool enter_container(struct tscan *s, uint8_t type, uint8_t key, uint8_t 
 static bool take(struct tscan *s)
 {
     const uint8_t *h = s->head;
-    uint32_t n = number(h);
+    uint32_t n = get_be32(h);
     s->need = 0;
     switch (s->part) {
     case PART_VERSION:
@@ -87,9 +83,9 @@ static bool take(struct tscan *s)
         s->skip = n;
         return n <= INT32_MAX;
     case PART_LIST:
-        return enter_container(s, TT_LIST, h[0], h[0], number(h + 1));
+        return enter_container(s, TT_LIST, h[0], h[0], get_be32(h + 1));
     default:
-        return enter_container(s, TT_MAP, h[0], h[1], number(h + 2));
+        return enter_container(s, TT_MAP, h[0], h[1], get_be32(h + 2));
     }
 }
 

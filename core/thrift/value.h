@@ -60,6 +60,27 @@ static inline struct str tvalue_str(const struct ttypedesc *t, const void *v, st
     return t->is_long ? long_str_join(*(const struct long_str *)v, a) : *(const struct str *)v;
 }
 
+/* The boolean, integer or enum that v points to. */
+static inline int64_t tvalue_integer(const struct ttypedesc *t, const void *v)
+{
+    if (t->type == TT_I32) return *(const int32_t *)v;
+    if (t->type == TT_I64) return *(const int64_t *)v;
+    if (t->type == TT_BOOL) return *(const bool *)v;
+    if (t->type == TT_I16) return *(const int16_t *)v;
+    return *(const int8_t *)v;
+}
+
+/* Stores a boolean, an integer or an enum. Returns false if it is out of the type's range. */
+static inline bool tvalue_set_integer(const struct ttypedesc *t, void *v, int64_t n)
+{
+    if (t->type == TT_I32) *(int32_t *)v = (int32_t)n;
+    if (t->type == TT_I64) *(int64_t *)v = n;
+    if (t->type == TT_BOOL) *(bool *)v = n;
+    if (t->type == TT_I16) *(int16_t *)v = (int16_t)n;
+    if (t->type == TT_I8) *(int8_t *)v = (int8_t)n;
+    return tvalue_integer(t, v) == n;
+}
+
 static inline bool ttype_is_container(enum ttype t)
 {
     return t == TT_LIST || t == TT_SET || t == TT_MAP;
