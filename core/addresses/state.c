@@ -15,10 +15,8 @@ enum { PAGE_ROWS = 250 }; /* subjects and tasks; only the last job of a page may
 
 void addresses_follow_brake(struct sched *s)
 {
-    struct brake_state brake;
-    brake_look(s, &brake);
-    if (brake.waiting == s->addresses->n_doubted) return;
-    s->addresses->n_doubted = brake.waiting;
+    if (brake_waiting(s) == s->addresses->n_doubted) return;
+    s->addresses->n_doubted = brake_waiting(s);
     feed_reset_callers(&s->addresses->feed);
 }
 
@@ -26,10 +24,8 @@ void addresses_follow_brake(struct sched *s)
 
 bool job_keeps_lost_instances(const struct sched *s, const struct job *j)
 {
-    struct brake_state brake;
-    brake_look(s, &brake);
     uint32_t n[2] = { 0 }, looks = 0;
-    for (const struct task *t = NULL; brake.waiting && looks++ < LIMIT_DNS_TASKS && (t = store_job_previous(j, t));)
+    for (const struct task *t = NULL; brake_waiting(s) && looks++ < LIMIT_DNS_TASKS && (t = store_job_previous(j, t));)
         if (task_runs_healthy(t)) n[task_is_available(s, t)]++;
     return reported_lost_still_serve(n[false], n[true]);
 }

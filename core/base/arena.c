@@ -147,6 +147,12 @@ void arena_reserve(struct arena *a, size_t n)
     a->chunks = chunk_new(padded(n), NULL);
 }
 
+void *arena_extend(struct arena *a, const void *from, size_t n, size_t size)
+{
+    void *to = arena_alloc(a, size);
+    return n ? memcpy(to, from, n) : to;
+}
+
 struct str arena_str(struct arena *a, struct str s)
 {
     if (!s.p) return s;

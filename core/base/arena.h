@@ -22,6 +22,8 @@ void *arena_alloc_unset(struct arena *a, size_t n);
 void *decode_alloc(struct arena *a, uint64_t n, size_t size);
 /* Gives an empty arena room for exactly n bytes of `used`, so that one which lives long wastes none. */
 void arena_reserve(struct arena *a, size_t n);
+/* A zeroed block of `size` bytes that begins with a copy of the n bytes at `from`. */
+void *arena_extend(struct arena *a, const void *from, size_t n, size_t size);
 /* A copy that ends with a NUL. An unset str stays unset. */
 struct str arena_str(struct arena *a, struct str s);
 struct str arena_strf(struct arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -32,5 +34,9 @@ void arena_release(struct arena *a);
 
 #define ARENA_NEW(a, type) ((type *)arena_alloc((a), sizeof(type)))
 #define ARENA_ARRAY(a, type, n) ((type *)arena_alloc((a), sizeof(type) * (n)))
+/* A shallow copy of the n elements at v, with room for `more`. */
+#define ARENA_EXTEND(a, v, n, more) arena_extend((a), (v), sizeof(*(v)) * (n), sizeof(*(v)) * ((size_t)(n) + (more)))
+/* A shallow copy of what p points to. */
+#define ARENA_COPY(a, p) ARENA_EXTEND(a, p, 1, 0)
 
 #endif

@@ -61,6 +61,16 @@ static inline struct str str_trim(struct str s)
     return s;
 }
 
+/* Copies s and a NUL to *at, and moves *at past them. An unset str stays unset, and takes no room. */
+static inline struct str str_put(char **at, struct str s)
+{
+    if (!s.p) return s;
+    char *copy = memcpy(*at, s.p, s.n);
+    copy[s.n] = 0;
+    *at += s.n + 1;
+    return (struct str){ copy, s.n };
+}
+
 /* The text up to the first `sep`, or all of it. *rest keeps what follows. */
 static inline struct str str_cut(struct str *rest, char sep)
 {

@@ -10,11 +10,6 @@
 
 enum { MAX_ARRIVALS = 1000 };
 
-/* It waits for the sweep, because an edge's call must not change the store. */
-struct arrival {
-    struct map_link by_host; /* first member */
-};
-
 bool certificate_needs_probe(const struct host_state *h)
 {
     return h->source == API_CERTIFICATE_SOURCE_ACME && h->has_attempted && h->stored.error.p;
@@ -28,7 +23,8 @@ void certificate_note_arrival(struct sched *s, struct str host)
     if (map_find(&all->arrivals, host)) return;
     if (map_count(&all->arrivals) == MAX_ARRIVALS) map_delete(&all->arrivals, all->arrivals.first);
 
-    struct arrival *arrival = map_add_new(&all->arrivals, host, sizeof(*arrival));
+    /* The arrival waits for the sweep, because an edge's call must not change the store. */
+    map_add_new(&all->arrivals, host, sizeof(struct map_link));
     certificates_sweep_soon(s);
 }
 
@@ -51,9 +47,4 @@ void certificate_take_arrival(struct sched *s, struct host_state *h)
     struct str host = arena_str(&s->step.scratch, h->host);
     certificate_save(s, API_RECORD_KIND_CERTIFICATE, host, c, h->record->sealed);
     (void)host_state_read(s, host, h, &s->step.scratch);
-}
-
-void certificate_arrivals_release(struct route_certificates *all)
-{
-    map_delete_all(&all->arrivals);
 }

@@ -84,7 +84,6 @@ bool certificate_needs_probe(const struct host_state *h);
 void certificate_note_arrival(struct sched *s, struct str host);
 /* For a host that is not on order. If it has arrived, shortens its pause, and reads `h` again. */
 void certificate_take_arrival(struct sched *s, struct host_state *h);
-void certificate_arrivals_release(struct route_certificates *all);
 
 /* ---- sweep.c ---- */
 void certificates_sweep_soon(struct sched *s);

@@ -49,10 +49,7 @@ static void add_page(struct command *c, struct api_edge_certificates *r, struct 
 /* An edge learns nothing of a secret that is not the password of a route. */
 static bool is_password_of_route(struct command *c, const struct api_route_logins *wanted)
 {
-    struct str rest = wanted->job;
-    struct api_job_key key = { .role = str_cut(&rest, '/') };
-    key.environment = str_cut(&rest, '/');
-    key.name = rest;
+    struct api_job_key key = job_key_split(wanted->job);
 
     const struct routed_job *job = job_key_valid(&key) && wanted->secret.n ? routes_of_job(c->s, &key) : NULL;
     struct route_list served = job ? routes_as_served(c->s, job, &c->s->step.scratch) : (struct route_list){ 0 };

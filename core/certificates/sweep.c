@@ -48,11 +48,10 @@ static void add_effect(struct sched *s, struct certificate_work work)
 
 struct certificate_work *certificate_work_copy(const struct certificate_work *work, struct arena *a)
 {
-    struct certificate_work *copy = ARENA_NEW(a, struct certificate_work);
-    *copy = (struct certificate_work){ .task = work->task,
-                                       .key = arena_str(a, work->key),
-                                       .origin = arena_str(a, work->origin),
-                                       .secret = arena_str(a, work->secret) };
+    struct certificate_work *copy = ARENA_COPY(a, work);
+    copy->key = arena_str(a, work->key);
+    copy->origin = arena_str(a, work->origin);
+    copy->secret = arena_str(a, work->secret);
     if (work->issuer) copy->issuer = thrift_clone(&api_stored_secret_desc, work->issuer, a);
     if (work->served) copy->served = thrift_clone(&api_stored_secret_desc, work->served, a);
     if (work->job) copy->job = thrift_clone(&api_job_key_desc, work->job, a);
@@ -161,16 +160,11 @@ static struct str place(struct route_certificates *all)
     return all->after.len ? str_c(buf_cstr(&all->after)) : (struct str){ 0 };
 }
 
-static void set_place(struct route_certificates *all, struct str key)
-{
-    buf_set(&all->after, key);
-}
-
 static enum visit visit_next_host(struct sched *s)
 {
     struct str host = routes_next_host(s, place(s->certificates));
     if (!host.p) return VISIT_WAS_LAST;
-    set_place(s->certificates, host);
+    buf_set(&s->certificates->after, host);
 
     struct host_state h;
     if (!host_state_read(s, host, &h, &s->step.scratch)) return VISIT_NEXT;
@@ -214,7 +208,7 @@ static enum visit visit_next_record(struct sched *s, enum api_record_kind kind)
 
     sweep_within(s, REST_MS);
     if (is_worth_keeping(s, r))
-        set_place(s->certificates, r->key);
+        buf_set(&s->certificates->after, r->key);
     else
         step_remove_record(&s->step, kind, arena_str(&s->step.scratch, r->key));
     return VISIT_NEXT;
@@ -331,7 +325,7 @@ static void release(struct sched *s)
     struct route_certificates *all = s->certificates;
     for (int i = 0; i < LIMIT_CERTIFICATE_ORDERS; i++) free(all->orders[i]);
     certificate_problems_release(all);
-    certificate_arrivals_release(all);
+    map_delete_all(&all->arrivals);
     buf_release(&all->after);
     arena_release(&all->settings);
 }

@@ -68,8 +68,7 @@ static void find_staying(struct deployment *d, struct arena *a)
     d->is_in_place = d->config->api->is_service && diff_is_in_place(&d->update.diff, d->config, a);
     if (!d->is_in_place) return;
 
-    d->staying = (struct task_list){ ARENA_ARRAY(a, const struct task *, same.n + changed.n), 0 };
-    for (uint32_t i = 0; i < same.n; i++) d->staying.v[d->staying.n++] = same.v[i];
+    d->staying.v = arena_extend(a, same.v, same.n * sizeof(void *), (same.n + changed.n) * sizeof(void *));
     for (uint32_t i = 0; i < changed.n; i++) d->staying.v[d->staying.n++] = changed.v[i];
     tasks_sort_by_instance(d->staying);
 }
@@ -116,14 +115,10 @@ static void choose_stored_form(struct command *c, struct api_task_config *task)
 static const struct api_deploy_request *in_stored_form(struct command *c, const struct api_deploy_request *sent)
 {
     if (!sent || !sent->description || !sent->description->task_config) return sent;
-    struct api_deploy_request *request = ARENA_NEW(c->a, struct api_deploy_request);
-    struct api_job_configuration *job = ARENA_NEW(c->a, struct api_job_configuration);
-    struct api_task_config *task = ARENA_NEW(c->a, struct api_task_config);
-    *request = *sent;
-    *job = *sent->description;
-    *task = *job->task_config;
-    request->description = job;
-    job->task_config = task;
+    struct api_deploy_request *request = ARENA_COPY(c->a, sent);
+    request->description = ARENA_COPY(c->a, sent->description);
+    struct api_task_config *task = ARENA_COPY(c->a, sent->description->task_config);
+    request->description->task_config = task;
 
     choose_stored_form(c, task);
     docker_owner_choose(c, task);
@@ -268,10 +263,7 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
 {
     request = in_stored_form(c, request);
     *d = (struct deployment){ .request = request };
-    if (!request || !request->description) {
-        REJECT(c, "The request has no job file.");
-        return false;
-    }
+    if (!request || !request->description) return REJECT(c, "The request has no job file.");
     if (!source_ok(c, request->source)) return false;
     d->job = job_accept(c, request->description, "");
     if (!d->job) explain_environment(c, request->description->key);

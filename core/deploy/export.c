@@ -73,9 +73,8 @@ static void write_with_update(struct command *c, struct api_job_configuration *j
     /* The first entry of a key counts: a revert keeps options that the job has gained since. */
     struct jobspec spec = { .job = job,
                             .settings = v->settings ? v->settings : jobspec_default_settings(c->a),
-                            .update_metadata =
-                                ARENA_ARRAY(c->a, struct api_metadata, own->n_metadata + v->n_metadata) };
-    for (uint32_t i = 0; i < own->n_metadata; i++) spec.update_metadata[spec.n_update_metadata++] = own->metadata[i];
+                            .update_metadata = ARENA_EXTEND(c->a, own->metadata, own->n_metadata, v->n_metadata),
+                            .n_update_metadata = own->n_metadata };
     for (uint32_t i = 0; i < v->n_metadata; i++) spec.update_metadata[spec.n_update_metadata++] = v->metadata[i];
     jobspec_write_with_update(file, &spec, format);
 
@@ -112,10 +111,7 @@ static bool describe_version(struct command *c, const struct api_job_key *key, i
                              struct api_job_configuration *ret)
 {
     const struct api_stored_job_version *v = store_job_version(c->s->store, key, number);
-    if (!v) {
-        REJECT(c, "version must be one that getJobHistory lists (got %d).", number);
-        return false;
-    }
+    if (!v) return REJECT(c, "version must be one that getJobHistory lists (got %d).", number);
     *ret = *v->job;
     return true;
 }

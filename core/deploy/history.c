@@ -15,18 +15,6 @@
 
 /* ---------------- what a revert keeps ---------------- */
 
-/* An unset value removes the option. */
-static void set_option(struct api_task_config *task, const char *key, struct str value, struct arena *a)
-{
-    struct api_metadata *all = ARENA_ARRAY(a, struct api_metadata, task->n_metadata + 1);
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < task->n_metadata; i++)
-        if (!str_eq(task->metadata[i].key, str_c(key))) all[n++] = task->metadata[i];
-    if (value.p) all[n++] = (struct api_metadata){ str_c(key), arena_str(a, value) };
-    THRIFT_SET(task, metadata, all);
-    task->n_metadata = n;
-}
-
 static bool keeps_backup(const struct api_task_config *earlier, const struct api_task_config *present)
 {
     if (!task_option(present, OPTION_DATA_BACKUP).p || !task_data_mb(earlier)) return false;
@@ -44,12 +32,12 @@ static struct api_job_configuration with_kept_options(struct sched *s, const str
     if (!has_backup && !task_option(job.task_config, OPTION_ALLOW).p) return job;
 
     job.task_config = thrift_clone(&api_task_config_desc, job.task_config, a);
-    set_option(job.task_config, OPTION_ALLOW, allow_of_both(earlier->task_config, present, a), a);
-    if (has_backup) set_option(job.task_config, OPTION_DATA_BACKUP, task_option(present, OPTION_DATA_BACKUP), a);
+    task_set_option(job.task_config, OPTION_ALLOW, allow_of_both(earlier->task_config, present, a), a);
+    if (has_backup) task_set_option(job.task_config, OPTION_DATA_BACKUP, task_option(present, OPTION_DATA_BACKUP), a);
 
     /* The time zone of a cron job belongs to its schedule, which does go back. */
     if (has_backup && !job.cron_schedule.p)
-        set_option(job.task_config, OPTION_TIME_ZONE, task_option(present, OPTION_TIME_ZONE), a);
+        task_set_option(job.task_config, OPTION_TIME_ZONE, task_option(present, OPTION_TIME_ZONE), a);
     thrift_normalize(&api_task_config_desc, job.task_config, a);
     return job;
 }

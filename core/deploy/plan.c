@@ -39,10 +39,8 @@ static struct str find_rejection(const struct deployment *d, const struct comman
 
 static void add_field(struct api_job_diff *diff, struct api_field_diff field, struct arena *a)
 {
-    struct api_field_diff *all = ARENA_ARRAY(a, struct api_field_diff, diff->n_fields + 1);
-    for (uint32_t i = 0; i < diff->n_fields; i++) all[i] = diff->fields[i];
-    all[diff->n_fields++] = field;
-    diff->fields = all;
+    diff->fields = ARENA_EXTEND(a, diff->fields, diff->n_fields, 1);
+    diff->fields[diff->n_fields++] = field;
 }
 
 /* One diff for each config that is replaced, within the limits. If none is, one for the job as a whole. */

@@ -3,6 +3,7 @@
 #include "core/jobs/checks.h"
 #include "core/jobspec/jobspec.h"
 #include "core/record/record.h"
+#include "core/tasks/update_configs.h"
 
 struct listing {
     struct command *c;
@@ -27,16 +28,6 @@ static void add_config(struct listing *l, const struct api_task_config *task)
     arena_release(&scratch);
 }
 
-static const struct api_task_config *config_before(const struct api_job_update_instructions *update, int32_t instance)
-{
-    for (uint32_t i = 0; i < update->n_initial_state; i++) {
-        const struct api_instance_task_config *group = &update->initial_state[i];
-        for (uint32_t k = 0; k < group->n_instances; k++)
-            if (group->instances[k].first <= instance && instance <= group->instances[k].last) return group->task;
-    }
-    return NULL;
-}
-
 /* Returns false after an error. */
 static bool list_update(struct listing *l, const struct api_get_job_settings_args *args)
 {
@@ -45,7 +36,7 @@ static bool list_update(struct listing *l, const struct api_get_job_settings_arg
     if (!d) return REJECT(l->c, "updateId must name an update of the job.");
 
     const struct api_job_update_instructions *update = d->update->instructions;
-    for (uint32_t i = 0; i < args->n_instances; i++) add_config(l, config_before(update, args->instances[i]));
+    for (uint32_t i = 0; i < args->n_instances; i++) add_config(l, update_config_before(d, args->instances[i]));
     if (update->desired_state) add_config(l, update->desired_state->task);
     return true;
 }

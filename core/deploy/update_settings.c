@@ -15,10 +15,8 @@ static void inherit_surge(struct command *c, struct api_stored_job_version *draf
         WARN(c, "update.surge becomes %d, which restarts no instance", option_positive(given));
     if (given.p || !surge) return;
 
-    struct api_metadata *all = ARENA_ARRAY(c->a, struct api_metadata, draft->n_metadata + 1);
-    for (uint32_t i = 0; i < draft->n_metadata; i++) all[i] = draft->metadata[i];
-    all[draft->n_metadata++] = (struct api_metadata){ STR(OPTION_SURGE), arena_strf(c->a, "%d", surge) };
-    draft->metadata = all;
+    draft->metadata = ARENA_EXTEND(c->a, draft->metadata, draft->n_metadata, 1);
+    draft->metadata[draft->n_metadata++] = (struct api_metadata){ STR(OPTION_SURGE), arena_strf(c->a, "%d", surge) };
 }
 
 /* `v` may be NULL. */

@@ -94,7 +94,7 @@ static bool may_add_name(const struct api_task_config *task, const struct map *o
 
 static bool is_in_environment(const struct inventory *k, const struct api_job_key *key)
 {
-    return str_eq(key->role, k->app->key->role) && str_eq(key->environment, k->app->key->environment);
+    return job_keys_share_environment(key, k->app->key);
 }
 
 static bool is_member(const struct inventory *k, const struct api_job_key *job)

@@ -183,8 +183,3 @@ void departures_note_idle(struct sched *s, uint32_t edge_serial, const struct ap
             sched_timer_set(s, &d->kill, TIMER_NEEDS_FRAMEWORK, least_delay_left_ms(s, d), on_kill_due);
     }
 }
-
-void departures_release(struct sched *s)
-{
-    while (s->edges->departures.first) end_departure(s, (struct departure *)s->edges->departures.first);
-}

@@ -25,12 +25,10 @@ void departures_note_change(struct sched *s, const struct task_changed *change);
 void departures_note_idle(struct sched *s, uint32_t edge_serial, const struct api_edge_request *request);
 /* Whether edges should report when the task is idle. */
 bool departure_awaits_edges(const struct sched *s, const struct task *t);
-void departures_release(struct sched *s);
 
 /* unreachable_ports.c */
 void unreachable_ports_note(struct sched *s, const struct api_edge_request *request);
 void unreachable_ports_expire(struct sched *s);
-void unreachable_ports_release(struct sched *s);
 
 /* state.c */
 void edges_wake_calls(struct sched *s);

@@ -20,7 +20,7 @@ enum {
 
 struct contact {
     struct map_link by_name; /* first member */
-    struct buf name, error;
+    struct buf error;
     struct buf user; /* the name of its token or user; empty until it has called this leader */
     uint32_t serial;
     int32_t http_port, https_port;
@@ -31,22 +31,20 @@ struct contact {
 
 static struct contact *add_contact(struct sched *s, struct str name, const struct api_edge *edge)
 {
-    struct contact *e = xcalloc(1, sizeof(*e));
-    *e = (struct contact){ .http_port = edge->http_port, .https_port = edge->https_port, .heard_ms = s->mono_ms };
+    struct contact *e = map_add_new(&s->edges->contacts, name, sizeof(*e));
     e->serial = ++s->edges->last_serial;
-    buf_add_str(&e->name, name);
-    map_add(&s->edges->contacts, &e->by_name, (struct str){ buf_cstr(&e->name), name.n });
+    e->http_port = edge->http_port;
+    e->https_port = edge->https_port;
+    e->heard_ms = s->mono_ms;
     reach_note_edge(s, name, NULL);
     return e;
 }
 
 static void free_contact(struct sched *s, struct contact *e)
 {
-    map_remove(&s->edges->contacts, &e->by_name);
-    buf_release(&e->name);
     buf_release(&e->error);
     buf_release(&e->user);
-    free(e);
+    map_delete(&s->edges->contacts, e);
 }
 
 static struct api_edge *edge_of(const struct contact *e, struct arena *a)
@@ -244,8 +242,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 static void release(struct sched *s)
 {
     while (s->edges->contacts.first) free_contact(s, (struct contact *)s->edges->contacts.first);
-    departures_release(s);
-    unreachable_ports_release(s);
+    map_delete_all(&s->edges->departures);
+    map_delete_all(&s->edges->unreachable);
 }
 
 const struct sched_feature edges_feature = {

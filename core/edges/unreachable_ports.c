@@ -48,8 +48,3 @@ void unreachable_ports_expire(struct sched *s)
         map_delete(&s->edges->unreachable, l);
     }
 }
-
-void unreachable_ports_release(struct sched *s)
-{
-    map_delete_all(&s->edges->unreachable);
-}

@@ -59,13 +59,6 @@ static bool is_being_drained(const struct sched *s, const struct job *j)
     return j->n_in[API_SCHEDULE_STATUS_DRAINING] || (g && g->wishes[PARTY_DRAIN].first);
 }
 
-static bool is_mass_failure(const struct sched *s)
-{
-    struct brake_state brake;
-    brake_look(s, &brake);
-    return brake.waiting > 0;
-}
-
 static bool is_at_work(const struct sched *s, enum gate_rival rival, const struct job *j, const struct task *t)
 {
     const struct api_job_update_details *d = j->active_update;
@@ -85,7 +78,7 @@ static bool is_at_work(const struct sched *s, enum gate_rival rival, const struc
     case RIVAL_ANY_DRAIN:
         return is_being_drained(s, j);
     case RIVAL_MASS_FAILURE:
-        return is_mass_failure(s);
+        return brake_waiting(s) > 0;
     case RIVAL_MIGRATION:
         return t && task_is_migration(s, t);
     case RIVALS:

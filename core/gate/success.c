@@ -85,9 +85,8 @@ int64_t job_deadline_ms(const struct sched *s, const struct api_job_key *key)
 
 static int64_t launched_ms(const struct task *t)
 {
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED) return t->events[i].timestamp_ms;
-    return task_last_event_ms(t);
+    const struct task_event *assigned = task_first_event(t, ST(ASSIGNED));
+    return assigned ? assigned->timestamp_ms : task_last_event_ms(t);
 }
 
 /* The part of a time up to now that counts: after the question's beginning, and with Mesos connected. */

@@ -269,8 +269,8 @@ void job_kill_instances(struct command *c, const struct api_job_key *key, const 
 
     struct kill *k = kill_new(key, "kill-tasks");
     k->scope = scope;
-    k->ids = ARENA_ARRAY(&k->l.arena, int32_t, n);
-    for (; k->n_ids < n; k->n_ids++) k->ids[k->n_ids] = ids[k->n_ids];
+    k->ids = ARENA_EXTEND(&k->l.arena, ids, n, 0);
+    k->n_ids = n;
     struct str user = command_user(c);
     k->message =
         arena_strf(&k->l.arena, "Killed by %.*s%s%.*s", STR_ARG(user), message.p ? ".\n" : "", STR_ARG(message));

@@ -7,7 +7,6 @@
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
-#include <ctype.h>
 
 /* ---------------- roles ---------------- */
 
@@ -145,18 +144,11 @@ static uint32_t fill_summaries(void *arg, struct answer_tasks *tasks, struct are
     return r->n_summaries;
 }
 
-static bool is_blank(struct str s)
-{
-    for (uint32_t i = 0; i < s.n; i++)
-        if (!isspace((unsigned char)s.p[i])) return false;
-    return true;
-}
-
 /* A role of only blanks means all roles, but then without cron templates: as in Aurora. */
 static struct job_answer *find_jobs(struct command *c, struct str role, const struct api_job_key *job, size_t job_bytes)
 {
     struct job_answer *answer = ARENA_NEW(c->a, struct job_answer);
-    answer->no_cron = role.p && is_blank(role);
+    answer->no_cron = role.p && !str_trim(role).n;
     if (answer->no_cron) role = (struct str){ 0 };
 
     /* The image keeps alive what the rows point to. */

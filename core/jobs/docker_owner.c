@@ -45,10 +45,7 @@ static bool has_volume_of_role(const struct store *store, const struct api_job_k
 
 static void give_to_executor_user(struct api_task_config *task, struct arena *a)
 {
-    struct api_metadata *metadata = ARENA_ARRAY(a, struct api_metadata, (size_t)task->n_metadata + 1);
-    for (uint32_t i = 0; i < task->n_metadata; i++) metadata[i] = task->metadata[i];
-    metadata[task->n_metadata++] = (struct api_metadata){ STR(OPTION_DOCKER_OWNER), STR(DOCKER_OWNER_EXECUTOR_USER) };
-    THRIFT_SET(task, metadata, metadata);
+    task_set_option(task, OPTION_DOCKER_OWNER, STR(DOCKER_OWNER_EXECUTOR_USER), a);
 }
 
 void docker_owner_keep(struct command *c, struct api_task_config *task)

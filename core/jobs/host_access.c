@@ -7,12 +7,6 @@
 #define NO_PARAMETERS "This scheduler is configured to disallow Docker parameters."
 #define NO_VOLUMES "This scheduler is configured to disallow container volumes."
 
-static bool reject(struct validation *v, struct str message)
-{
-    v->message = message;
-    return false;
-}
-
 static bool has_parameter(const struct api_docker_parameter *list, uint32_t n, struct api_docker_parameter p)
 {
     for (uint32_t i = 0; i < n; i++)
@@ -40,7 +34,7 @@ static void prepend_defaults(struct validation *v, struct api_docker_container *
 static bool admit_parameter(struct validation *v, struct api_docker_parameter p)
 {
     struct str list = v->config->allowed_docker_parameters;
-    if (!list.n) return reject(v, STR(NO_PARAMETERS));
+    if (!list.n) return FAIL(v, NO_PARAMETERS);
     if (docker_parameter_is_allowed(list, p.name, p.value)) return true;
 
     /* An exported job has the defaults. */
@@ -49,14 +43,11 @@ static bool admit_parameter(struct validation *v, struct api_docker_parameter p)
     struct str name = utf8_cut(p.name, LIMIT_LOG_VALUE_BYTES), value = utf8_cut(p.value, LIMIT_LOG_VALUE_BYTES);
     const char *rule = docker_parameter_rule(list, p.name);
     if (rule)
-        return reject(v,
-                      arena_strf(v->arena,
-                                 NO_PARAMETERS " For -allowed_docker_parameters, \"%.*s\" must be %s (got \"%.*s\").",
-                                 STR_ARG(name), rule, STR_ARG(value)));
+        return FAIL(v, NO_PARAMETERS " For -allowed_docker_parameters, \"%.*s\" must be %s (got \"%.*s\").",
+                    STR_ARG(name), rule, STR_ARG(value));
 
     /* The value may be a secret, as in `env`. */
-    return reject(v, arena_strf(v->arena, NO_PARAMETERS " -allowed_docker_parameters lacks \"%.*s\" with this value.",
-                                STR_ARG(name)));
+    return FAIL(v, NO_PARAMETERS " -allowed_docker_parameters lacks \"%.*s\" with this value.", STR_ARG(name));
 }
 
 bool admit_docker_parameters(struct validation *v, struct api_docker_container *d)
@@ -75,8 +66,8 @@ bool admit_docker_parameters(struct validation *v, struct api_docker_container *
 bool admit_host_paths(struct validation *v, const struct api_task_config *t)
 {
     if (v->config->allow_container_volumes) return true;
-    if (!v->config->allowed_host_paths.n) return reject(v, STR(NO_VOLUMES));
+    if (!v->config->allowed_host_paths.n) return FAIL(v, NO_VOLUMES);
 
     const char *problem = host_paths_problem(v->config->allowed_host_paths, launch_plan_make(t, v->arena), v->arena);
-    return !problem || reject(v, arena_strf(v->arena, NO_VOLUMES " %s.", problem));
+    return !problem || FAIL(v, NO_VOLUMES " %s.", problem);
 }

@@ -14,9 +14,7 @@ void ranges_add(struct ranges *r, int32_t first, int32_t last, struct arena *a)
     }
     if (r->n == r->cap) {
         r->cap = r->cap ? 2 * r->cap : 4;
-        struct api_range *more = ARENA_ARRAY(a, struct api_range, r->cap);
-        if (r->n) memcpy(more, r->v, r->n * sizeof(*more));
-        r->v = more;
+        r->v = ARENA_EXTEND(a, r->v, r->n, r->cap - r->n);
     }
     r->v[r->n++] = (struct api_range){ .has_first = true, .first = first, .has_last = true, .last = last };
 }

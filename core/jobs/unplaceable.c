@@ -68,7 +68,7 @@ static const struct api_job_key *owner_of_port(struct command *c, const struct a
     if (!owner || job_key_eq(owner, job)) return NULL;
 
     /* A release, whose commands have no method, may be about to stop a job of its own. */
-    bool is_beside = str_eq(owner->role, job->role) && str_eq(owner->environment, job->environment);
+    bool is_beside = job_keys_share_environment(owner, job);
     return is_beside && !c->method ? NULL : owner;
 }
 

@@ -12,8 +12,6 @@
 
 #include <assert.h>
 
-#define FAIL(v, ...) ((v)->message = arena_strf((v)->arena, __VA_ARGS__), false)
-
 /* ---------------- the task, in Aurora's order ---------------- */
 
 static const struct tier_setting *tier_named(const struct sched_config *c, struct str name)
@@ -169,11 +167,7 @@ static bool check_resources(struct validation *v, const struct api_task_config *
     } kinds[] = { { "CPU", s.n_cpus }, { "GPU", s.n_gpus }, { "RAM", s.n_ram }, { "disk", s.n_disk } };
     for (int i = 0; i < 4; i++)
         if (kinds[i].n > 1) buf_addf(&twice, "%s%s", twice.len ? ", " : "", kinds[i].name);
-    if (twice.len)
-        v->message = arena_strf(v->arena, "Multiple resource values are not supported for %s", buf_cstr(&twice));
-    bool ok = !twice.len;
-    buf_release(&twice);
-    if (!ok) return false;
+    if (twice.len) return FAIL(v, "Multiple resource values are not supported for %s", buf_take(&twice, v->arena).p);
     if (!(s.cpus > 0)) return FAIL(v, "num_cpus must be greater than 0.0");
     if (!(s.ram > 0)) return FAIL(v, "ram_mb must be greater than 0.0");
     if (!(s.disk > 0)) return FAIL(v, "disk_mb must be greater than 0.0");

@@ -14,6 +14,9 @@ struct validation {
     struct jobspec_report report; /* has the warnings about a valid task */
 };
 
+/* Sets the message, and yields false. */
+#define FAIL(v, ...) ((v)->message = arena_strf((v)->arena, __VA_ARGS__), false)
+
 /* Returns whether the job is valid, and fills in defaults. `job` must be normalized, and must be normalized again after
  * the call. */
 bool validate_job(struct validation *v, struct api_job_configuration *job);

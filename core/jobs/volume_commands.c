@@ -69,9 +69,7 @@ bool storage_accept(struct command *c, const struct api_task_config *task)
 static int by_instance(const void *a, const void *b)
 {
     const struct api_persistent_volume *x = a, *y = b;
-    int order = str_cmp(x->job->role, y->job->role);
-    if (!order) order = str_cmp(x->job->environment, y->job->environment);
-    if (!order) order = str_cmp(x->job->name, y->job->name);
+    int order = thrift_compare(&api_job_key_desc, x->job, y->job);
     if (!order) order = (x->instance > y->instance) - (x->instance < y->instance);
     return order ? order : str_cmp(x->id, y->id);
 }

@@ -53,7 +53,7 @@ struct str storage_source(struct storage_site site, const struct api_job_key *jo
 bool storage_is_mounted(const struct launch_plan *plan, const struct api_job_key *directory)
 {
     const struct api_job_key *job = plan->task->job;
-    if (!str_eq(job->role, directory->role) || !str_eq(job->environment, directory->environment)) return false;
+    if (!job_keys_share_environment(job, directory)) return false;
     for (uint32_t i = 0; i < storage_count(plan); i++)
         if (str_eq(storage_mount_at(plan, i).name, directory->name)) return true;
     return false;

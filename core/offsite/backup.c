@@ -1,4 +1,5 @@
 /* One backup: when it is due, the check of the repository, the copy, and its outcome. */
+#include "core/base/order.h"
 #include "core/offsite/offsite_impl.h"
 
 #include "core/base/logline.h"
@@ -101,8 +102,7 @@ void offsite_note_state_change(struct sched *s)
 
 int64_t offsite_state_change_due_ms(const struct item *state)
 {
-    if (!state->stored.extra_due_ms) return NEVER;
-    return state->stored.extra_due_ms > retry_ms(state) ? state->stored.extra_due_ms : retry_ms(state);
+    return state->stored.extra_due_ms ? max_i64(state->stored.extra_due_ms, retry_ms(state)) : NEVER;
 }
 
 /* Returns why the item's backup cannot begin now, or an unset string if it can. */

@@ -210,10 +210,7 @@ struct item offsite_item(struct sched *s, const struct api_job_key *job, int32_t
         it.stored = *(struct api_stored_offsite_item *)thrift_clone(&api_stored_offsite_item_desc, r->offsite_item, a);
 
     struct api_offsite_item blank = offsite_blank_item(job, instance, a);
-    if (!it.stored.item) {
-        it.stored.item = ARENA_NEW(a, struct api_offsite_item);
-        *it.stored.item = blank;
-    }
+    if (!it.stored.item) it.stored.item = ARENA_COPY(a, &blank);
     it.api = it.stored.item;
     it.api->kind = blank.kind;
     it.api->job = blank.job;

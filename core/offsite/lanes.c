@@ -5,8 +5,7 @@
 
 struct offsite_work *offsite_work_copy(const struct offsite_work *work, struct arena *a)
 {
-    struct offsite_work *copy = ARENA_NEW(a, struct offsite_work);
-    *copy = *work;
+    struct offsite_work *copy = ARENA_COPY(a, work);
     struct str *texts[] = {
         &copy->item, &copy->job, &copy->cluster, &copy->series, &copy->transfer_id, &copy->copy_id
     };

@@ -246,7 +246,6 @@ void offsite_note_problems(struct sched *s, const struct item *it);
 void offsite_note_repository_problems(struct sched *s);
 /* Ends one problem that this sweep has not found again. Returns false if none is left. */
 bool offsite_end_next_problem(struct sched *s);
-void offsite_release_problems(struct offsite *all);
 
 /* ---- sweep.c, commands.c ---- */
 

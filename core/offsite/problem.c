@@ -26,10 +26,8 @@ static void report(struct sched *s, enum problem_kind kind, struct str subject, 
     struct trouble *t = (struct trouble *)map_find(&all->troubles, key);
     if (t && t->sweep == all->sweeps) return;
 
-    if (t)
-        map_remove(&all->troubles, &t->by_key);
-    else
-        t = map_add_new(&all->troubles, key, sizeof(*t));
+    if (t) map_delete(&all->troubles, t);
+    t = map_add_new(&all->troubles, key, sizeof(*t));
     t->sweep = all->sweeps;
     problem_set(s, kind, subject, since_ms, reason);
 }
@@ -42,11 +40,6 @@ bool offsite_end_next_problem(struct sched *s)
     problem_end(s, (enum problem_kind)key[0], str_c(key + 1));
     map_delete(&s->offsite->troubles, s->offsite->troubles.first);
     return true;
-}
-
-void offsite_release_problems(struct offsite *all)
-{
-    map_delete_all(&all->troubles);
 }
 
 /* When the item's backup becomes overdue. That depends only on the last success, so a backup that is never attempted is

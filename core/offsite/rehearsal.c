@@ -26,7 +26,7 @@ static bool has_migrated_since(const struct sched *s, const struct api_job_key *
     while ((r = store_next_record(s->store, API_RECORD_KIND_RELEASE, r))) {
         const struct api_release *release = r->release ? r->release->info : NULL;
         const struct api_job_key *key = release ? release->application : NULL;
-        if (!key || !str_eq(key->role, job->role) || !str_eq(key->environment, job->environment)) continue;
+        if (!key || !job_keys_share_environment(key, job)) continue;
 
         for (uint32_t i = 0; i < release->n_jobs; i++) {
             const struct api_release_job *j = &release->jobs[i];

@@ -39,11 +39,6 @@ static struct str place(struct offsite *all)
     return str_c(buf_cstr(&all->after));
 }
 
-static void set_key(struct buf *b, struct str key)
-{
-    buf_set(b, key);
-}
-
 static void discover(struct sched *s, const struct api_job_key *job, int32_t instance)
 {
     if (store_record(s->store, API_RECORD_KIND_OFFSITE, offsite_key(job, instance, &s->step.scratch))) return;
@@ -57,7 +52,7 @@ static bool visit_next_volume(struct sched *s)
     v = v ? store_next_volume(s->store, VOLUMES_OF_CLUSTER, v)
           : store_first_volume(s->store, VOLUMES_OF_CLUSTER, STR(""));
     if (!v) return false;
-    set_key(&s->offsite->after, v->id);
+    buf_set(&s->offsite->after, v->id);
     discover(s, v->job, v->instance);
     return true;
 }
@@ -67,7 +62,7 @@ static bool visit_next_directory(struct sched *s)
     const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_SHARED_DIRECTORY, place(s->offsite));
     r = store_next_record(s->store, API_RECORD_KIND_SHARED_DIRECTORY, r);
     if (!r || offsite_mode(s) == OFFSITE_OFF) return false;
-    set_key(&s->offsite->after, r->key);
+    buf_set(&s->offsite->after, r->key);
     if (r->shared_directory && job_key_valid(r->shared_directory->key))
         discover(s, r->shared_directory->key, SHARED_DIRECTORY);
     return true;
@@ -78,7 +73,7 @@ static void propose(struct sched *s, struct candidate *c, const struct item *it,
     if (due_ms > s->wall_ms) {
         sweep_within(s, due_ms - s->wall_ms);
     } else if (!c->key.len || due_ms < c->due_ms) {
-        set_key(&c->key, it->key);
+        buf_set(&c->key, it->key);
         c->due_ms = due_ms;
     }
 }
@@ -130,7 +125,7 @@ static bool visit_next_item(struct sched *s)
         step_remove_record(&s->step, API_RECORD_KIND_OFFSITE, key);
         return true;
     }
-    set_key(&s->offsite->after, key);
+    buf_set(&s->offsite->after, key);
     return true;
 }
 
@@ -383,7 +378,7 @@ static void release(struct sched *s)
     for (int i = 0; i < LANES; i++) arena_release(&all->lanes[i].arena);
     for (uint32_t i = 0; i < all->n_listings; i++) arena_release(&all->listings[i].arena);
     arena_release(&all->deletion.arena);
-    offsite_release_problems(all);
+    map_delete_all(&all->troubles);
     buf_release(&all->after);
     buf_release(&all->to_copy.key);
     buf_release(&all->to_copy_directory.key);

@@ -13,11 +13,6 @@ static bool has_launched_task(const struct job *j)
            j->n_in[API_SCHEDULE_STATUS_RUNNING];
 }
 
-static bool share_environment(const struct api_job_key *a, const struct api_job_key *b)
-{
-    return str_eq(a->role, b->role) && str_eq(a->environment, b->environment);
-}
-
 /* The job of a running migration that needs the task; NULL: there is none. */
 static const struct job *find_migration(const struct sched *s, const struct task *t)
 {
@@ -28,7 +23,7 @@ static const struct job *find_migration(const struct sched *s, const struct task
     const struct api_job_key *own = task_job(t);
     for (const struct operation *op = s->operations->active; op; op = op->next) {
         const struct api_job_key *key = op->migration;
-        if (!key || !share_environment(key, own)) continue;
+        if (!key || !job_keys_share_environment(key, own)) continue;
         if (!t->config->api->is_service && !str_eq(key->name, own->name)) continue;
 
         const struct job *j = store_job(s->store, key);
@@ -59,7 +54,7 @@ bool migration_awaits_itself(struct command *c, const struct api_job_key *key)
 {
     struct str caller = c->ev ? c->ev->command.options.caller : (struct str){ 0 };
     for (const struct operation *op = c->s->operations->active; op && caller.n; op = op->next) {
-        if (!op->migration || !share_environment(op->migration, key)) continue;
+        if (!op->migration || !job_keys_share_environment(op->migration, key)) continue;
         if (!str_eq(job_key_text(op->migration, c->a), caller)) continue;
 
         REJECT(c,

@@ -7,11 +7,6 @@
 
 #include <assert.h>
 
-static int64_t created_ms(const struct task *t)
-{
-    return t->n_events ? t->events[0].timestamp_ms : 0;
-}
-
 const struct task *job_next_older(const struct job *j, const struct task *t)
 {
     const struct task *next = store_job_previous(j, t);
@@ -27,7 +22,7 @@ int64_t job_launched_ms(const struct job *j)
     int64_t newest = 0;
     uint32_t looks = LIMIT_RECORD_LOOKS;
     for (const struct task *t = job_next_older(j, NULL); t && looks--; t = job_next_older(j, t))
-        if (!t->ancestor_id.p && created_ms(t) > newest) newest = created_ms(t);
+        if (!t->ancestor_id.p && task_created_ms(t) > newest) newest = task_created_ms(t);
     return newest;
 }
 
@@ -37,7 +32,7 @@ static bool precedes_run(const struct task *t, int64_t started_ms, const struct 
 {
     if (!status_in(t->status, TASKS_TERMINAL)) return false;
     if (map_find(retried, t->id)) return false;
-    return created_ms(t) < started_ms && task_last_event_ms(t) <= started_ms;
+    return task_created_ms(t) < started_ms && task_last_event_ms(t) <= started_ms;
 }
 
 /* Fills in when the last runs began, newest first, and returns their number. */
@@ -51,12 +46,12 @@ static uint32_t find_starts(const struct job *j, int64_t starts[LIMIT_JOB_RUNS])
         bool is_another_run = !n || (start_is_known && precedes_run(t, starts[n - 1], &retried));
         if (is_another_run) {
             if (n == LIMIT_JOB_RUNS || t->config->api->is_service) break;
-            starts[n++] = created_ms(t);
+            starts[n++] = task_created_ms(t);
             start_is_known = false;
         }
 
         assert(n > 0);
-        if (created_ms(t) < starts[n - 1]) starts[n - 1] = created_ms(t);
+        if (task_created_ms(t) < starts[n - 1]) starts[n - 1] = task_created_ms(t);
         if (!t->ancestor_id.p)
             start_is_known = true;
         else if (!map_find(&retried, t->ancestor_id))
@@ -102,7 +97,7 @@ static struct run_tasks apply_attempts(const struct job *j, struct api_stored_ru
     struct run_tasks found = { 0 };
     const struct task *t = store_job_last_terminal(j);
     for (uint32_t looks = LIMIT_RECORD_LOOKS; t && looks; t = store_job_previous(j, t), looks--) {
-        if (created_ms(t) < run->started_ms || created_ms(t) >= until_ms) continue;
+        if (task_created_ms(t) < run->started_ms || task_created_ms(t) >= until_ms) continue;
         if (!found.last) found.last = t;
         if (!is_final_attempt(t)) continue;
         found.n_succeeded += attempt_outcome(t) == API_JOB_REASON_RUN_SUCCEEDED;
@@ -143,7 +138,7 @@ void runs_derive(const struct sched *s, const struct job *j, struct api_job_reco
 
     const struct task *active = store_job_previous(j, NULL);
     if (active && !run && !active->config->api->is_service) { /* the clock of its leader was behind */
-        fresh.started_ms = created_ms(active) < s->wall_ms ? created_ms(active) : s->wall_ms;
+        fresh.started_ms = task_created_ms(active) < s->wall_ms ? task_created_ms(active) : s->wall_ms;
         run = run_add(r, fresh);
     }
     if (run && !active && may_close)

@@ -41,15 +41,13 @@ struct api_job_record *record_as_stored(const struct sched *s, const struct api_
 {
     const struct job *j = store_job(s->store, key);
     const struct api_job_record blank = { 0 }, *stored = j && j->record ? j->record : &blank;
-    struct api_job_record *r = ARENA_NEW(a, struct api_job_record);
-    *r = *stored;
+    struct api_job_record *r = ARENA_COPY(a, stored);
     r->key = thrift_clone(&api_job_key_desc, key, a);
 
     /* The lists get their full capacity, so that nothing else has to allocate. */
     r->has_runs = r->has_available_releases = true;
     if (r->n_runs > LIMIT_JOB_RUNS) r->n_runs = LIMIT_JOB_RUNS;
-    r->runs = ARENA_ARRAY(a, struct api_stored_run, LIMIT_JOB_RUNS);
-    for (uint32_t i = 0; i < r->n_runs; i++) r->runs[i] = stored->runs[i];
+    r->runs = ARENA_EXTEND(a, stored->runs, r->n_runs, LIMIT_JOB_RUNS - r->n_runs);
     r->n_available_releases = 0;
     r->available_releases = ARENA_ARRAY(a, int32_t, LIMIT_JOB_VERSIONS);
     for (uint32_t i = 0; i < stored->n_available_releases; i++) version_set_available(r, stored->available_releases[i]);

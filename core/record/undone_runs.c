@@ -35,7 +35,7 @@ const struct api_job_key *runs_undo_since(struct sched *s, const struct api_job_
          (r = store_next_record(s->store, API_RECORD_KIND_APPLICATION, r));) {
         const struct api_stored_application *app = r->application;
         if (!app || !job_key_valid(app->key)) continue;
-        if (!str_eq(app->key->role, job->role) || !str_eq(app->key->environment, job->environment)) continue;
+        if (!job_keys_share_environment(app->key, job)) continue;
 
         for (uint32_t i = 0; i < app->n_job_names; i++) {
             struct api_job_key key = { job->role, job->environment, app->job_names[i] };

@@ -277,8 +277,7 @@ struct api_stored_job_version *version_draft(struct command *c, struct api_job_c
                                              const struct change_terms *terms)
 {
     struct api_stored_job_version *v = ARENA_NEW(c->a, struct api_stored_job_version);
-    v->job = ARENA_NEW(c->a, struct api_job_configuration);
-    *v->job = job;
+    v->job = ARENA_COPY(c->a, &job);
     v->info = ARENA_NEW(c->a, struct api_job_version);
     THRIFT_SET(v->info, timestamp_ms, c->s->wall_ms);
     THRIFT_SET(v, origin, terms->reverts_to ? API_VERSION_ORIGIN_REVERT : API_VERSION_ORIGIN_DEPLOYMENT);

@@ -44,7 +44,7 @@ static bool job_form_ok(struct command *c, const struct api_release_request *req
         return REJECT(c, "jobs[%u] needs a description with a job key and a taskConfig.", i);
 
     const struct api_job_key *key = job->description->key, *app = request->application;
-    if (!str_eq(key->role, app->role) || !str_eq(key->environment, app->environment))
+    if (!job_keys_share_environment(key, app))
         return REJECT(c, "Job %s must have the role and the environment of its application, %s.",
                       job_key_text(key, c->a).p, job_key_text(app, c->a).p);
     if (request_job(request, key) != job) return REJECT(c, "The release has job %s twice.", job_key_text(key, c->a).p);
@@ -107,13 +107,7 @@ static bool limit_to_one_run(struct command *c, struct admission *m, uint32_t at
         return is_smoke_test(m->request, at) ||
                REJECT(c, "A migration runs at most once for each release, so it cannot have \"retries\".");
 
-    struct api_metadata *all = ARENA_ARRAY(&m->read.arena, struct api_metadata, task->n_metadata + 1);
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < task->n_metadata; i++)
-        if (!str_eq(task->metadata[i].key, STR(OPTION_ONE_OFF))) all[n++] = task->metadata[i];
-    all[n++] = (struct api_metadata){ STR(OPTION_ONE_OFF), STR("1") };
-    THRIFT_SET(task, metadata, all);
-    task->n_metadata = n;
+    task_set_option(task, OPTION_ONE_OFF, STR("1"), &m->read.arena);
     return true;
 }
 

@@ -347,10 +347,9 @@ static const bool *releases_of_config(struct tracing *k, const struct config *co
 static int32_t release_of_task(struct tracing *k, const struct task *t)
 {
     const bool *is_in = releases_of_config(k, t->config);
-    int64_t created_ms = t->n_events ? t->events[0].timestamp_ms : 0;
     int32_t found = 0;
     for (uint32_t i = 0; is_in && i < k->line.n; i++)
-        if (is_in[i] && (!found || k->line.v[i].since_ms <= created_ms)) found = k->line.v[i].number;
+        if (is_in[i] && (!found || k->line.v[i].since_ms <= task_created_ms(t))) found = k->line.v[i].number;
     return found;
 }
 

@@ -149,8 +149,7 @@ static struct api_release_request revert_request(struct command *c, const struct
     request.prune = request.adopt = request.force = false;
     request.call_id = (struct str){ 0 };
     THRIFT_SET(&request, full_watch, args->full_watch);
-    request.jobs = ARENA_ARRAY(c->a, struct api_deploy_request, original->n_jobs + app->n_job_names);
-    for (uint32_t i = 0; i < original->n_jobs; i++) request.jobs[i] = original->jobs[i];
+    request.jobs = ARENA_EXTEND(c->a, original->jobs, original->n_jobs, app->n_job_names);
     add_pruned_jobs(c, app, target, &request);
 
     for (struct api_deploy_request *job = request.jobs; job < request.jobs + request.n_jobs; job++) {

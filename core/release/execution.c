@@ -22,10 +22,6 @@ enum {
     IDLE_MS = 10 * 1000,    /* for which a release must be blocked or paused before it counts as only waiting */
 };
 
-struct releases {
-    bool is_turn_taken; /* in this step */
-};
-
 static struct execution *execution_of(struct operation *op)
 {
     assert(op->record.application);
@@ -64,11 +60,11 @@ uint32_t executions_count(const struct sched *s)
 
 bool execution_take_turn(struct sched *s, struct execution *x)
 {
-    if (s->releases->is_turn_taken) {
+    if (s->release_turn_is_taken) {
         operation_tick_within(&x->op, 1);
         return false;
     }
-    s->releases->is_turn_taken = true;
+    s->release_turn_is_taken = true;
     return true;
 }
 
@@ -85,7 +81,7 @@ bool execution_has_capacity(struct sched *s, struct execution *x)
 
 static void return_turn(struct sched *s)
 {
-    s->releases->is_turn_taken = false;
+    s->release_turn_is_taken = false;
 }
 
 bool execution_may_change(struct sched *s, struct execution *x, const struct api_release_job *j)
@@ -600,9 +596,7 @@ void release_add_stops(struct sched *s, struct api_release *r, const struct api_
                        struct arena *a)
 {
     const struct api_stored_application *app = application_load(s, r->application);
-    struct api_release_job *jobs = ARENA_ARRAY(a, struct api_release_job, r->n_jobs + app->n_job_names);
-    for (uint32_t i = 0; i < r->n_jobs; i++) jobs[i] = r->jobs[i];
-    r->jobs = jobs;
+    r->jobs = ARENA_EXTEND(a, r->jobs, r->n_jobs, app->n_job_names);
 
     for (uint32_t i = 0; i < app->n_job_names; i++) {
         struct api_job_key key = application_job(app, i);
@@ -736,7 +730,6 @@ static void init(struct sched *s)
 }
 
 const struct sched_feature release_feature = {
-    .state = FEATURE_STATE(releases),
     .init = init,
     .on_event = on_event,
     .on_job_changed = on_job_changed,

@@ -135,10 +135,8 @@ static void deny_surge_to_worker(struct command *c, struct api_stored_job_versio
     if (metadata_value(version->metadata, version->n_metadata, STR(OPTION_SURGE)).p || !surge_to_inherit(c, task).p)
         return;
 
-    struct api_metadata *all = ARENA_ARRAY(c->a, struct api_metadata, version->n_metadata + 1);
-    for (uint32_t i = 0; i < version->n_metadata; i++) all[i] = version->metadata[i];
-    all[version->n_metadata++] = (struct api_metadata){ STR(OPTION_SURGE), STR("0") };
-    version->metadata = all;
+    version->metadata = ARENA_EXTEND(c->a, version->metadata, version->n_metadata, 1);
+    version->metadata[version->n_metadata++] = (struct api_metadata){ STR(OPTION_SURGE), STR("0") };
 }
 
 static void submit_revert(struct command *c, const struct execution *x, const struct api_release_job *j,

@@ -109,7 +109,7 @@ static bool names_registry(struct str image)
 bool images_pull_for(struct sched *s, const struct execution *x, const struct task *t)
 {
     const struct api_job_key *key = task_job(t), *app = x->release->application;
-    if (!str_eq(key->role, app->role) || !str_eq(key->environment, app->environment)) return false;
+    if (!job_keys_share_environment(key, app)) return false;
     if (execution_is_turned_back(x) || !execution_request(s, x)->force) return false;
 
     /* Where agents do not tell which image they have, each launch of a forced release pulls the tag. */
@@ -227,8 +227,7 @@ static const struct image_use *survey(struct sched *s, struct execution *x, stru
         use.stored = *(struct api_resolved_image *)thrift_clone(&api_resolved_image_desc, &own, &x->op.arena);
     }
 
-    struct image_use *kept = ARENA_NEW(&x->op.arena, struct image_use);
-    *kept = use;
+    struct image_use *kept = ARENA_COPY(&x->op.arena, &use);
     return x->images.uses = kept;
 }
 

@@ -46,9 +46,7 @@ static bool is_being_restarted(const struct sched *s, const struct task *t)
     if (t->status == API_SCHEDULE_STATUS_PENDING && task_age_ms(s, t) > PENDING_PATIENCE_MS) return false;
 
     const struct task *ancestor = store_task(s->store, t->ancestor_id);
-    for (uint32_t i = 0; ancestor && i < ancestor->n_events; i++)
-        if (ancestor->events[i].status == API_SCHEDULE_STATUS_RESTARTING) return true;
-    return false;
+    return ancestor && task_has_been_in(ancestor, ST(RESTARTING));
 }
 
 /* The instance that has been unhealthy for longest, if it is due and no other is being restarted; else NULL. */

@@ -1,11 +1,6 @@
 /* Which environment's requests a route would take, and which of two environments had them first. */
 #include "core/routes/routes_impl.h"
 
-static bool shares_environment(const struct api_job_key *a, const struct api_job_key *b)
-{
-    return str_eq(a->role, b->role) && str_eq(a->environment, b->environment);
-}
-
 struct str wildcard_of_host(struct str host, struct arena *a)
 {
     struct str domain = host, label = str_cut(&domain, '.');
@@ -40,7 +35,7 @@ static const struct api_route_claim *foreign_wildcard_claim(const struct sched *
 {
     const struct api_route_host *w = wildcard_of(s, host);
     for (const struct api_route_claim *c = w->claims; c < w->claims + w->n_claims; c++) {
-        if (!str_eq(c->job->role, job->role) || shares_environment(c->job, job)) continue;
+        if (!str_eq(c->job->role, job->role) || job_keys_share_environment(c->job, job)) continue;
         if (serving_claim(w, c->path) == c) return c;
     }
     return NULL;
@@ -54,7 +49,7 @@ const struct api_route_claim *claim_of_loser(const struct sched *s, const struct
 
     const struct api_route_claim *claim = serving_claim(h, route->path);
     if (!claim) claim = claim_above(h, route->path);
-    if (!claim || !str_eq(claim->job->role, job->role) || shares_environment(claim->job, job)) return NULL;
+    if (!claim || !str_eq(claim->job->role, job->role) || job_keys_share_environment(claim->job, job)) return NULL;
     return claim;
 }
 
@@ -70,7 +65,7 @@ const struct api_job_key *route_takes_from(const struct sched *s, const struct a
     while (next < end && !(str_eq(next->path, own->path) && str_eq(next->job->role, h->role))) next++;
     if (next == end) next = claim_above(h, route->path);
     if (!next) next = foreign_wildcard_claim(s, route->host, job);
-    return next && !shares_environment(next->job, job) ? next->job : NULL;
+    return next && !job_keys_share_environment(next->job, job) ? next->job : NULL;
 }
 
 const struct api_route_claim *foreign_claim_below(const struct sched *s, const struct api_route *route,
@@ -79,7 +74,7 @@ const struct api_route_claim *foreign_claim_below(const struct sched *s, const s
     const struct api_route_host *h = route_host(s, route->host);
     for (const struct api_route_claim *c = h->claims; c < h->claims + h->n_claims; c++) {
         if (c->path.n == route->path.n || !path_covers(route->path, c->path)) continue;
-        if (!shares_environment(c->job, job) && serving_claim(h, c->path) == c) return c;
+        if (!job_keys_share_environment(c->job, job) && serving_claim(h, c->path) == c) return c;
     }
     return NULL;
 }
@@ -90,7 +85,7 @@ static const struct api_route_claim *oldest_own_claim(const struct api_route_hos
 {
     const struct api_route_claim *oldest = NULL;
     for (const struct api_route_claim *c = h->claims; c < h->claims + h->n_claims; c++) {
-        if (!shares_environment(c->job, job) || !path_covers(c->path, path)) continue;
+        if (!job_keys_share_environment(c->job, job) || !path_covers(c->path, path)) continue;
         if (!oldest || c->since_ms < oldest->since_ms) oldest = c;
     }
     return oldest;

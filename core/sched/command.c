@@ -15,10 +15,8 @@
 static void add_detail(struct command *c, struct str text)
 {
     struct api_response *r = c->response;
-    struct api_response_detail *more = ARENA_ARRAY(c->a, struct api_response_detail, r->n_details + 1);
-    if (r->n_details) memcpy(more, r->details, r->n_details * sizeof *more);
-    more[r->n_details++].message = text;
-    r->details = more;
+    r->details = ARENA_EXTEND(c->a, r->details, r->n_details, 1);
+    r->details[r->n_details++].message = text;
 }
 
 /* Warnings are dropped: clients and the audit log take the first message as the reason. */

@@ -3,22 +3,9 @@
 #include "core/base/limits.h"
 #include "core/thrift/job_key.h"
 
+#include <utlist.h>
+
 /* ---------------- the queue ---------------- */
-
-static void append(struct sched *s, struct long_command *l)
-{
-    struct long_command **end = &s->long_commands;
-    while (*end) end = &(*end)->next;
-    l->next = NULL;
-    *end = l;
-}
-
-static void dequeue(struct sched *s, struct long_command *l)
-{
-    struct long_command **at = &s->long_commands;
-    while (*at != l) at = &(*at)->next;
-    *at = l->next;
-}
 
 struct long_command *long_command_next(const struct sched *s)
 {
@@ -51,7 +38,7 @@ static bool run_slice(struct sched *s, struct long_command *l)
 {
     enum slice done = l->kind->next_slice(s, l);
     l->waits = done == SLICE_WAITS;
-    if (done != SLICE_LAST) append(s, l);
+    if (done != SLICE_LAST) LL_APPEND(s->long_commands, l);
     return done == SLICE_LAST;
 }
 
@@ -74,7 +61,7 @@ void long_command_start(struct command *c, struct long_command *l, const struct 
 void long_command_queue(struct sched *s, struct long_command *l, const struct long_command_kind *kind)
 {
     l->kind = kind;
-    append(s, l);
+    LL_APPEND(s->long_commands, l);
 }
 
 bool long_command_slice_full(const struct sched *s, size_t task_bytes)
@@ -134,7 +121,7 @@ void long_command_wake(struct long_command *l)
 
 void long_command_go_on(struct sched *s, struct long_command *l)
 {
-    dequeue(s, l);
+    LL_DELETE(s->long_commands, l);
     if (!run_slice(s, l)) return;
     if (l->method) {
         struct command c;

@@ -30,9 +30,7 @@ static void add_step(struct call_plan *p, enum api_plan_step_kind kind, struct s
 
     if (p->n_steps == p->capacity) {
         p->capacity = 2 * p->capacity + 8;
-        struct api_plan_step *larger = ARENA_ARRAY(p->arena, struct api_plan_step, p->capacity);
-        for (uint32_t i = 0; i < p->n_steps; i++) larger[i] = p->steps[i];
-        p->steps = larger;
+        p->steps = ARENA_EXTEND(p->arena, p->steps, p->n_steps, p->capacity - p->n_steps);
     }
     p->steps[p->n_steps++] =
         (struct api_plan_step){ .has_kind = true, .kind = kind, .text = arena_str(p->arena, text) };

@@ -202,21 +202,6 @@ static void handle(struct sched *s, const struct sched_event *ev)
     case EV_DISCONNECTED:
         on_disconnected(s);
         return;
-    case EV_OFFERS:
-    case EV_CONFIRM_FAILURE:
-    case EV_RESCIND:
-    case EV_INVERSE_OFFERS:
-    case EV_COORDINATOR:
-    case EV_SECRETS:
-    case EV_CERTIFICATE:
-    case EV_OFFSITE:
-    case EV_TIERS:
-    case EV_TRANSFER:
-    case EV_VOLUME_USE:
-    case EV_FULL_DISK:
-    case EV_STATUS:
-    case EV_PREPARED:
-        return; /* features handle them */
     case EV_AGENT_LOST:
         stat_add(s->count.slaves_lost, 1);
         logline(LOG_WARN, "agent-lost", "agent=%.*s", STR_ARG(ev->agent_lost.agent_id));
@@ -233,8 +218,9 @@ static void handle(struct sched *s, const struct sched_event *ev)
     case EV_COMMAND:
         command_run(s, ev);
         return;
+    default: /* features handle the others */
+        return;
     }
-    assert(!"no such event");
 }
 
 void sched_step(struct sched *s, const struct sched_event *ev, struct sched_update *update)

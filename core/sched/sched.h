@@ -352,9 +352,6 @@ struct store *sched_replace_store(struct sched *s, struct store *state);
 
 /* Runs one event to its end. `update` must be zeroed or released; it receives the result. */
 void sched_step(struct sched *s, const struct sched_event *ev, struct sched_update *update);
-/* Completes the answer of an EFFECT_REPLY, which must not be read before. Takes longer the more tasks it has, and may
- * run on another thread while nobody else uses the update. */
-void sched_update_complete(struct sched_update *u);
 /* Roughly the memory that is freed with the update. */
 size_t sched_update_bytes(const struct sched_update *u);
 void sched_update_release(struct sched_update *u);

@@ -39,22 +39,11 @@ void job_changed(struct sched *s, const struct api_job_key *key)
         if ((*m)->on_job_changed) (*m)->on_job_changed(s, key);
 }
 
-static bool same_host(const struct api_host_attributes *a, const struct api_host_attributes *b)
-{
-    struct buf x = { 0 }, y = { 0 };
-    int err = tbinary_write(&x, &api_host_attributes_desc, a);
-    err |= tbinary_write(&y, &api_host_attributes_desc, b);
-    bool same = !err && x.len == y.len && memcmp(x.data, y.data, x.len) == 0;
-    buf_release(&x);
-    buf_release(&y);
-    return same;
-}
-
 void host_save(struct sched *s, struct api_host_attributes *h)
 {
     const struct api_host_attributes *known = store_host(s->store, h->host);
     thrift_normalize(&api_host_attributes_desc, h, &s->step.scratch);
-    if (known && same_host(known, h)) return;
+    if (known && thrift_compare(&api_host_attributes_desc, known, h) == 0) return;
     struct host_changed c = { .host = arena_str(&s->step.scratch, h->host),
                               .is_new = !known,
                               .mode_changed = known && known->mode != h->mode };
@@ -66,14 +55,7 @@ void host_save(struct sched *s, struct api_host_attributes *h)
 static void announce_task(struct sched *s, const struct task_changed *c)
 {
     for (const struct sched_feature *const *m = sched_features; *m; m++)
-        if ((*m)->on_task_changed) (*m)->on_task_changed(s, c);
-    task_unref(c->task);
-}
-
-static void announce_rewrite(struct sched *s, const struct task_changed *c)
-{
-    for (const struct sched_feature *const *m = sched_features; *m; m++)
-        if ((*m)->hears_rewrites) (*m)->on_task_changed(s, c);
+        if ((*m)->on_task_changed && (!c->is_rewrite || (*m)->hears_rewrites)) (*m)->on_task_changed(s, c);
     task_unref(c->task);
 }
 
@@ -87,9 +69,7 @@ void changes_announce(struct sched *s)
 {
     while (s->changes.at < s->changes.n) {
         struct change c = s->changes.v[s->changes.at++]; /* a copy: the array may move */
-        if (c.task.is_rewrite)
-            announce_rewrite(s, &c.task);
-        else if (c.task.task)
+        if (c.task.task)
             announce_task(s, &c.task);
         else
             announce_host(s, &c.host);

@@ -156,7 +156,7 @@ struct sched {
 
     /* The state of each feature; only the feature knows what is inside. */
     struct task_timer *task_timers; /* those that are set */
-    struct stray *strays;
+    struct map strays;
     struct map members;       /* core/tasks/group_status.h */
     struct map failing_tasks; /* core/tasks/failed_checks.h */
     struct downloads *downloads;
@@ -195,7 +195,7 @@ struct sched {
     struct kept_ports *kept_ports;
     struct volumes *volumes;
     struct operations *operations;
-    struct releases *releases;
+    bool release_turn_is_taken; /* in this step */
     struct verdicts *verdicts;
     struct secret_watch *secret_watch;
     struct host_checks *host_checks;

@@ -197,8 +197,7 @@ void step_record(struct step *st, const struct api_op *op)
 void step_prepare(struct step *st, const struct api_op *op, bool last)
 {
     assert(!st->update->prepare);
-    struct api_op *copy = ARENA_NEW(&st->update->arena, struct api_op);
-    *copy = *op;
+    struct api_op *copy = ARENA_COPY(&st->update->arena, op);
     st->update->prepare = copy;
     st->update->prepares_last = last;
 }
@@ -243,11 +242,6 @@ void step_end(struct step *st)
     st->removed = NULL;
     st->cap_removed = 0;
     st->update = NULL;
-}
-
-void sched_update_complete(struct sched_update *u)
-{
-    answer_tasks_complete(&u->answer, &u->arena);
 }
 
 size_t sched_update_bytes(const struct sched_update *u)

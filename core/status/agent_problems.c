@@ -342,10 +342,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 static void release(struct sched *s)
 {
     struct agent_problems *all = s->agent_problems;
-    for (struct map_link *l = all->failed_launches.first, *next; l; l = next) {
-        next = l->next;
-        free_failed_launches(s, (struct failed_launches *)l);
-    }
+    while (all->failed_launches.first) free_failed_launches(s, (struct failed_launches *)all->failed_launches.first);
     buf_release(&all->last_host);
 }
 

@@ -1,4 +1,5 @@
 /* Finds the jobs that need attention. An image fixes which jobs are examined; each is judged as it is now. */
+#include "core/base/order.h"
 #include "core/status/status.h"
 
 #include "core/gate/success.h"
@@ -49,12 +50,6 @@ static bool is_plainly_running(const struct sched *s, const struct job_row *row)
     return running + j->n_in[API_SCHEDULE_STATUS_KILLED] == j->n_tasks;
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-    return (x > y) - (x < y);
-}
-
 static void describe_entry(struct api_job_attention *entry, const struct verdict *v, struct arena *a)
 {
     /* Programs expect no RUNNING job in this list. */
@@ -66,7 +61,7 @@ static void describe_entry(struct api_job_attention *entry, const struct verdict
 
     entry->n_instances = v->n_failing;
     memcpy(entry->instances, v->failing, v->n_failing * sizeof(*v->failing));
-    qsort(entry->instances, entry->n_instances, sizeof(*entry->instances), compare_ids);
+    qsort(entry->instances, entry->n_instances, sizeof(*entry->instances), compare_i32);
     THRIFT_SET(entry, since_ms, v->since_ms);
     entry->task_id = arena_str(a, v->culprit->id);
 }
@@ -152,8 +147,6 @@ static uint32_t examine_wall(struct attention_search *search, const struct sched
 
 bool attention_next_batch(struct attention_search *search, const struct sched *s)
 {
-    struct brake_state brake;
-    brake_look(s, &brake);
     for (uint32_t cost = 0; cost < LIMIT_READ_ROWS; cost++) {
         const struct job_row *row = job_rows_next_any(&search->jobs);
         if (!row) return false;
@@ -161,7 +154,7 @@ bool attention_next_batch(struct attention_search *search, const struct sched *s
         if (search->with_notices) cost += examine_launch(search, s, row);
         if (search->with_notices) cost += examine_secrets(search, s, row);
         if (search->with_notices) cost += examine_wall(search, s, row);
-        if (is_plainly_running(s, row) && !brake.waiting) continue;
+        if (is_plainly_running(s, row) && !brake_waiting(s)) continue;
         const struct job *j = store_job(s->store, &row->job.key);
         if (j) cost += examine_job(search, s, j);
     }

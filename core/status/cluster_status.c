@@ -6,6 +6,7 @@
 #include "core/status/notices.h"
 #include "core/status/problems.h"
 #include "core/status/status.h"
+#include "core/thrift/job_key.h"
 
 struct survey {
     struct batched_read read; /* its cursor is in the offers, and at last in the problems */
@@ -33,12 +34,8 @@ static struct api_problem describe_problem(const struct problem *p, struct arena
     struct str subject = arena_str(a, p->subject);
     if (kind->subject == SUBJECT_AGENT) out.host = subject;
     if (kind->subject == SUBJECT_SCHEDULER) out.scheduler = subject;
-    if (kind->subject == SUBJECT_JOB) {
-        out.job = ARENA_NEW(a, struct api_job_key);
-        out.job->role = arena_str(a, str_cut(&subject, '/'));
-        out.job->environment = arena_str(a, str_cut(&subject, '/'));
-        out.job->name = subject;
-    }
+    struct api_job_key job = job_key_split(subject);
+    if (kind->subject == SUBJECT_JOB) out.job = thrift_clone(&api_job_key_desc, &job, a);
     return out;
 }
 

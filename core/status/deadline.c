@@ -1,5 +1,6 @@
 #include "core/status/deadline.h"
 
+#include "core/base/order.h"
 #include "core/gate/gate.h"
 #include "core/tasks/pulling.h"
 #include "core/tasks/status.h"
@@ -8,11 +9,6 @@
 #include <assert.h>
 
 enum { MIN_ROLLBACK_MS = 30 * 1000 }; /* most rollbacks complete, and the caller should see that */
-
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 int64_t task_quiet_ms(const struct sched *s, const struct task *t, int64_t *budget)
 {
@@ -52,18 +48,18 @@ struct str job_overdue(const struct sched *s, const struct job *j, const struct 
     if (!awaits_instances(status) && !(j->active_update && gate_holdup(s, j->text))) return (struct str){ 0 };
 
     /* Neither the time before the wait nor time without Mesos counts. */
-    quiet_ms = least(quiet_ms, least(wait->waited_ms, s->mono_ms - sched_connected_since(s)));
+    quiet_ms = min_i64(quiet_ms, min_i64(wait->waited_ms, s->mono_ms - sched_connected_since(s)));
 
     /* Nor does the time for which a transfer keeps an instance down. */
     int64_t held_ms = transfer_held_until_ms(s, &j->key, ANY_INSTANCE);
-    if (held_ms) quiet_ms = least(quiet_ms, s->mono_ms - held_ms);
+    if (held_ms) quiet_ms = min_i64(quiet_ms, s->mono_ms - held_ms);
 
     /* A pull has a time limit of its own. */
-    quiet_ms = least(quiet_ms, job_since_pull_ms(s, j));
+    quiet_ms = min_i64(quiet_ms, job_since_pull_ms(s, j));
 
     /* A task that has run and terminated has made way for the others. */
     const struct task *last = store_job_last_terminal(j);
-    if (last && task_has_run(last)) quiet_ms = least(quiet_ms, task_age_ms(s, last));
+    if (last && task_has_run(last)) quiet_ms = min_i64(quiet_ms, task_age_ms(s, last));
 
     const struct api_job_update_details *update = j->active_update;
     if (!update) {
@@ -76,7 +72,7 @@ struct str job_overdue(const struct sched *s, const struct job *j, const struct 
     if (update->update->summary->state->status != API_JOB_UPDATE_STATUS_ROLLING_BACK) return (struct str){ 0 };
 
     assert(update->n_update_events > 0);
-    quiet_ms = least(quiet_ms, s->wall_ms - update->update_events[update->n_update_events - 1].timestamp_ms);
+    quiet_ms = min_i64(quiet_ms, s->wall_ms - update->update_events[update->n_update_events - 1].timestamp_ms);
     if (quiet_ms < deadline_ms || quiet_ms < MIN_ROLLBACK_MS) return (struct str){ 0 };
     return arena_strf(a, "The update did not succeed, and its rollback is still waiting. %.*s",
                       STR_ARG(status->update_waiting_for));

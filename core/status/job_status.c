@@ -94,17 +94,12 @@ static struct config_facts facts_of_config(struct inquiry *q, const struct confi
     return q->configs[q->n_configs++] = facts;
 }
 
-static const struct task *ancestor_of(const struct sched *s, const struct task *t)
-{
-    return t->ancestor_id.p ? store_task(s->store, t->ancestor_id) : NULL;
-}
-
 /* Of pruned ancestors only the failures are known. */
 static int32_t count_restarts(struct inquiry *q, const struct task *t)
 {
     int32_t n = 0;
     for (const struct task *at = t; at && at->ancestor_id.p; n++)
-        at = q->ancestor_budget-- > 0 ? ancestor_of(q->s, at) : NULL;
+        at = q->ancestor_budget-- > 0 ? store_task(q->s->store, at->ancestor_id) : NULL;
     return n > t->failure_count ? n : t->failure_count;
 }
 
@@ -159,7 +154,7 @@ static void describe_instance(struct inquiry *q, const struct task *t, struct ap
     if (t->status == API_SCHEDULE_STATUS_RUNNING && (facts.has_health_check || t->unhealthy))
         THRIFT_SET(out, healthy, !t->unhealthy);
     if (t->status == API_SCHEDULE_STATUS_STARTING && facts.has_health_check) THRIFT_SET(out, awaits_check, true);
-    const struct task *ancestor = ancestor_of(q->s, t);
+    const struct task *ancestor = store_task(q->s->store, t->ancestor_id);
     if (ancestor) out->last_exit = task_exit(ancestor, q->a);
 }
 
@@ -261,7 +256,7 @@ static void summarize_active(struct inquiry *q)
     r->summary = arena_strf(q->a, "%s Instance %d %s.", r->summary.p, worst->instance_id, problem);
     if (q->n_serving_extras && worst->status == API_SCHEDULE_STATUS_PENDING)
         r->summary = arena_strf(q->a, "%s An extra instance serves in its place until it runs.", r->summary.p);
-    const struct task *ancestor = ancestor_of(q->s, worst);
+    const struct task *ancestor = store_task(q->s->store, worst->ancestor_id);
     if (ancestor && task_has_failed(ancestor))
         r->summary = arena_strf(q->a, "%s Last exit: %s", r->summary.p, task_exit(ancestor, q->a)->message.p);
 }

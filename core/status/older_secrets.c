@@ -8,9 +8,8 @@ enum { MAX_LOOKS = 1000 }; /* at tasks and their secrets, in one job */
 /* A task gets the values that are stored when it is assigned: see secrets_are_outdated(). */
 bool task_has_older_secret(const struct task *t, const struct api_stored_secret *secret)
 {
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED) return t->events[i].timestamp_ms < secret->changed_ms;
-    return false;
+    const struct task_event *assigned = task_first_event(t, ST(ASSIGNED));
+    return assigned && assigned->timestamp_ms < secret->changed_ms;
 }
 
 static bool uses_older_secret(const struct sched *s, const struct task *t, uint32_t *looks)

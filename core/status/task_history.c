@@ -29,11 +29,6 @@ struct inquiry {
     int64_t pruned_ms;        /* when the newest task terminated that is known to be missing; 0: none is */
 };
 
-static int64_t created_ms(const struct task *t)
-{
-    return t->n_events ? t->events[0].timestamp_ms : 0;
-}
-
 /* NULL if too much has been compared already. */
 static const struct known_config *find_config(struct inquiry *q, const struct config *config)
 {
@@ -57,7 +52,7 @@ static int32_t version_of(const struct inquiry *q, const struct known_config *kn
     for (uint32_t i = 0; i < q->versions.n; i++) {
         if (!known->is_of[i]) continue;
         number = q->versions.v[i]->info->number;
-        if (q->versions.v[i]->info->timestamp_ms <= created_ms(t)) break;
+        if (q->versions.v[i]->info->timestamp_ms <= task_created_ms(t)) break;
     }
     return number;
 }
@@ -102,9 +97,9 @@ static void add_task(struct inquiry *q, const struct task *t)
     int32_t version = known ? version_of(q, known, t) : 0;
     if (version) THRIFT_SET(out, version, version);
 
-    if (created_ms(t) < q->first_created_ms) q->first_created_ms = created_ms(t);
+    if (task_created_ms(t) < q->first_created_ms) q->first_created_ms = task_created_ms(t);
     bool lacks_ancestor = t->ancestor_id.p && !store_task(q->c->s->store, t->ancestor_id);
-    if (lacks_ancestor && created_ms(t) > q->pruned_ms) q->pruned_ms = created_ms(t);
+    if (lacks_ancestor && task_created_ms(t) > q->pruned_ms) q->pruned_ms = task_created_ms(t);
 }
 
 static void add_tasks_from(struct inquiry *q, const struct job *j, const struct task *t)

@@ -187,13 +187,11 @@ static void find_crashes(const struct sched *s, const struct job *j, struct verd
 /* Only active tasks tell which instances are unhealthy, and which are reported lost in a mass failure. */
 static void find_unavailable(const struct sched *s, const struct job *j, bool is_service, struct verdict *v)
 {
-    struct brake_state brake;
-    brake_look(s, &brake);
     uint32_t n_unhealthy = is_service ? j->n_unhealthy : 0, looks = LIMIT_RECORD_LOOKS;
     const struct task *t = store_job_previous(j, NULL);
-    for (; t && looks && (n_unhealthy || brake.waiting); t = store_job_previous(j, t), looks--, v->cost++) {
+    for (; t && looks && (n_unhealthy || brake_waiting(s)); t = store_job_previous(j, t), looks--, v->cost++) {
         if (t->status != API_SCHEDULE_STATUS_RUNNING || t->is_extra) continue;
-        if (brake.waiting && brake_doubts(s, t->id)) note_instances(v, API_JOB_REASON_UNREACHABLE, 1);
+        if (brake_waiting(s) && brake_doubts(s, t->id)) note_instances(v, API_JOB_REASON_UNREACHABLE, 1);
         if (!t->unhealthy || !n_unhealthy) continue;
 
         n_unhealthy--;
@@ -202,7 +200,7 @@ static void find_unavailable(const struct sched *s, const struct job *j, bool is
         note_failing(v, t, task_last_event_ms(t));
         if (!v->culprit) v->culprit = t;
     }
-    if (brake.waiting) verdict_expire_within(v, RECOVERY_MS);
+    if (brake_waiting(s)) verdict_expire_within(v, RECOVERY_MS);
 }
 
 static enum api_job_reason reason_of_update(const struct api_job_update_details *update)

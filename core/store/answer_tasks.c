@@ -9,8 +9,7 @@ struct api_scheduled_task *task_without_data(const struct task *t, struct arena 
     const struct api_task_config *stored = task->assigned_task->task;
     if (!stored->executor_config) return task;
 
-    struct api_task_config *copy = ARENA_NEW(a, struct api_task_config);
-    *copy = *stored;
+    struct api_task_config *copy = ARENA_COPY(a, stored);
     copy->executor_config = ARENA_NEW(a, struct api_executor_config);
     copy->executor_config->name = stored->executor_config->name;
     task->assigned_task->task = copy;

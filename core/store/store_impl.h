@@ -64,7 +64,7 @@ struct job_entry {
 struct role_entry {
     struct role pub;
     struct store *store;
-    struct job_entry *head, *tail;
+    struct job_entry *head;
     uint32_t n_entries;
     uint32_t row;
     UT_hash_handle hh;

@@ -3,6 +3,7 @@
 #include "core/store/store_impl.h"
 
 #include <assert.h>
+#include <utlist.h>
 
 /* ---------------- sums ---------------- */
 
@@ -137,37 +138,17 @@ static struct role_entry *role_get(struct store *s, struct str name)
     return r;
 }
 
-static struct str put_str(char **at, struct str s)
-{
-    char *p = *at;
-    if (s.n) memcpy(p, s.p, s.n);
-    *at += s.n + 1;
-    return (struct str){ p, s.n };
-}
-
 static void enter_role(struct job_entry *j, struct role_entry *r)
 {
     j->role = r;
-    j->prev = r->tail;
-    if (r->tail)
-        r->tail->next = j;
-    else
-        r->head = j;
-    r->tail = j;
+    DL_APPEND(r->head, j);
     r->n_entries++;
 }
 
 static void leave_role(struct store *s, struct job_entry *j)
 {
     struct role_entry *r = j->role;
-    if (j->prev)
-        j->prev->next = j->next;
-    else
-        r->head = j->next;
-    if (j->next)
-        j->next->prev = j->prev;
-    else
-        r->tail = j->prev;
+    DL_DELETE(r->head, j);
     if (--r->n_entries) return;
     HASH_DEL(s->roles, r);
     rows_remove(&s->role_rows, r->row);
@@ -182,10 +163,10 @@ struct job_entry *store_get_job(struct store *s, const struct api_job_key *key)
     struct str text = job_key_text(key, &a);
     j = xcalloc(1, sizeof(*j) + 2 * ((size_t)text.n + 2));
     char *at = j->bytes;
-    j->pub.text = put_str(&at, text);
-    j->pub.key.role = put_str(&at, key->role);
-    j->pub.key.environment = put_str(&at, key->environment);
-    j->pub.key.name = put_str(&at, key->name);
+    j->pub.text = str_put(&at, text);
+    j->pub.key.role = str_put(&at, key->role);
+    j->pub.key.environment = str_put(&at, key->environment);
+    j->pub.key.name = str_put(&at, key->name);
     arena_release(&a);
     enter_role(j, role_get(s, key->role));
     map_add(&s->jobs, &j->by_text, j->pub.text);

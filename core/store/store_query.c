@@ -1,10 +1,10 @@
 /* Evaluation of TaskQuery. The criterion that leaves the fewest tasks is the index; each of its tasks is compared with
  * the other criteria, which costs the same however many elements they have. */
+#include "core/base/order.h"
 #include "core/thrift/job_key.h"
 #include "core/store/store_impl.h"
 
 #include <assert.h>
-#include <ctype.h>
 
 static struct task_list list_of(struct arena *a, uint64_t cap)
 {
@@ -113,16 +113,9 @@ struct search {
     uint64_t *cost;
 };
 
-static bool is_blank(struct str s)
-{
-    for (uint32_t i = 0; i < s.n; i++)
-        if (!isspace((unsigned char)s.p[i])) return false;
-    return true;
-}
-
 static bool has_role(const struct api_task_query *q)
 {
-    return q->role.p && !is_blank(q->role);
+    return str_trim(q->role).n > 0;
 }
 
 static struct index index_new(struct search *f, enum task_index link, uint32_t max_lists)
@@ -235,16 +228,11 @@ static void choose_index(struct search *f)
 
 /* ---------------- the other criteria ---------------- */
 
-static int by_number(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-    return (x > y) - (x < y);
-}
-
 /* The storage form has sorted them. */
 bool query_has_instance(const struct api_task_query *q, int32_t instance_id)
 {
-    return !q->n_instance_ids || bsearch(&instance_id, q->instance_ids, q->n_instance_ids, sizeof(int32_t), by_number);
+    return !q->n_instance_ids ||
+           bsearch(&instance_id, q->instance_ids, q->n_instance_ids, sizeof(int32_t), compare_i32);
 }
 
 static bool has_host(const struct search *f, const struct slot *slot)

@@ -1,4 +1,5 @@
 /* What jobs use of the quota of their role. */
+#include "core/base/order.h"
 #include "core/store/store_impl.h"
 #include "core/thrift/task_data.h"
 
@@ -59,14 +60,9 @@ void usage_add(struct usage *sum, struct usage u, int sign)
     sum->disk_mb += sign * u.disk_mb;
 }
 
-static int64_t larger(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 struct usage usage_max(struct usage a, struct usage b)
 {
-    return (struct usage){ larger(a.cpus, b.cpus), larger(a.ram_mb, b.ram_mb), larger(a.disk_mb, b.disk_mb) };
+    return (struct usage){ max_i64(a.cpus, b.cpus), max_i64(a.ram_mb, b.ram_mb), max_i64(a.disk_mb, b.disk_mb) };
 }
 
 /* ---------------- the claim of an update ---------------- */

@@ -41,9 +41,8 @@ struct str task_killing_update(const struct task *t)
 
 struct str task_image_id(const struct task *t)
 {
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED) return task_event_facts(&t->events[i])->image_id;
-    return (struct str){ 0 };
+    const struct task_event *assigned = task_first_event(t, ST(ASSIGNED));
+    return assigned ? task_event_facts(assigned)->image_id : (struct str){ 0 };
 }
 
 static size_t own_size(struct str s)
@@ -58,17 +57,6 @@ static size_t own_strings_size(const struct api_scheduled_task *api)
     for (uint32_t i = 0; i < a->n_assigned_ports; i++) n += own_size(a->assigned_ports_keys[i]);
     for (uint32_t i = 0; i < api->n_task_events; i++) n += own_size(api->task_events[i].message);
     return n;
-}
-
-/* Copies s to *at and advances *at past the copy. */
-static struct str put(char **at, struct str s)
-{
-    if (!s.p) return s;
-    char *p = *at;
-    if (s.n) memcpy(p, s.p, s.n);
-    p[s.n] = 0;
-    *at = p + s.n + 1;
-    return (struct str){ p, s.n };
 }
 
 /* Most events have no facts, so an event has no field for them. They follow the ports in the task's allocation. */
@@ -148,20 +136,21 @@ struct task *task_version_new(struct intern_pool *strings, struct config *config
                         .ports = ports,
                         .n_ports = a->n_assigned_ports };
     config_entry(config)->n_ended += status_in(t->status, TASKS_TERMINAL);
-    t->id = put(&at, a->task_id);
-    t->ancestor_id = put(&at, api->ancestor_id);
+    t->id = str_put(&at, a->task_id);
+    t->ancestor_id = str_put(&at, api->ancestor_id);
     t->slave_id = intern_again(strings, a->slave_id, old ? old->slave_id : (struct str){ 0 });
     t->slave_host = intern_again(strings, a->slave_host, old ? old->slave_host : (struct str){ 0 });
     for (uint32_t i = 0; i < t->n_events; i++) {
         const struct api_task_event *e = &api->task_events[i];
         struct str scheduler = strings->last_scheduler = intern_again(strings, e->scheduler, strings->last_scheduler);
-        events[i] = (struct task_event){
-            .timestamp_ms = e->timestamp, .status = e->status, .message = put(&at, e->message), .scheduler = scheduler
-        };
+        events[i] = (struct task_event){ .timestamp_ms = e->timestamp,
+                                         .status = e->status,
+                                         .message = str_put(&at, e->message),
+                                         .scheduler = scheduler };
     }
     if (all_facts_size) put_facts(strings, t, api, facts);
     for (uint32_t i = 0; i < t->n_ports; i++)
-        ports[i] = (struct assigned_port){ put(&at, a->assigned_ports_keys[i]), a->assigned_ports[i] };
+        ports[i] = (struct assigned_port){ str_put(&at, a->assigned_ports_keys[i]), a->assigned_ports[i] };
     return t;
 }
 
@@ -260,10 +249,8 @@ void task_to_stored(const struct task *t, struct api_scheduled_task *out, struct
 
 bool task_downloads_variables(const struct task *t)
 {
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED)
-            return task_event_facts(&t->events[i])->note == API_TASK_EVENT_NOTE_DOWNLOADS_VARIABLES;
-    return false;
+    const struct task_event *assigned = task_first_event(t, ST(ASSIGNED));
+    return assigned && task_event_facts(assigned)->note == API_TASK_EVENT_NOTE_DOWNLOADS_VARIABLES;
 }
 
 bool task_downloads_secrets(const struct task *t)

@@ -29,6 +29,24 @@ static inline int64_t task_last_event_ms(const struct task *t)
 {
     return t->n_events ? t->events[t->n_events - 1].timestamp_ms : 0;
 }
+/* The first time that the task entered one of the states. NULL: it has never been in any. */
+static inline const struct task_event *task_first_event(const struct task *t, uint32_t states)
+{
+    for (uint32_t i = 0; i < t->n_events; i++)
+        if (status_in(t->events[i].status, states)) return &t->events[i];
+    return NULL;
+}
+
+static inline bool task_has_been_in(const struct task *t, uint32_t states)
+{
+    return task_first_event(t, states) != NULL;
+}
+
+static inline int64_t task_created_ms(const struct task *t)
+{
+    return t->n_events ? t->events[0].timestamp_ms : 0;
+}
+
 static inline const struct api_job_key *task_job(const struct task *t)
 {
     return t->config->api->job;

@@ -105,9 +105,7 @@ static void look_at(struct found_updates *f, const struct update_entry *u)
     if (--f->looks_left < 0 || !matches(&u->pub, f->q, f->statuses)) return;
     if (f->n == f->cap) {
         f->cap = f->cap ? 2 * f->cap : 16;
-        const struct update_entry **more = ARENA_ARRAY(f->arena, const struct update_entry *, f->cap);
-        if (f->n) memcpy(more, f->v, f->n * sizeof(struct update_entry *));
-        f->v = more;
+        f->v = arena_extend(f->arena, f->v, f->n * sizeof(void *), f->cap * sizeof(void *));
     }
     f->v[f->n++] = u;
 }

@@ -92,14 +92,12 @@ const char *task_why_unavailable(const struct sched *s, const struct task *t)
  * walk usually ends early. Only in a mass failure must it visit the whole job. */
 bool job_has_available(struct sched *s, const struct job *j, int64_t needed, int64_t duration_ms)
 {
-    struct brake_state brake;
-    brake_look(s, &brake);
     int64_t n = job_running_healthy(j);
-    if (needed <= 0 || (duration_ms < 0 && !brake.waiting)) return n >= needed;
+    if (needed <= 0 || (duration_ms < 0 && !brake_waiting(s))) return n >= needed;
 
     for (const struct task *t = store_job_previous(j, NULL); t && n >= needed; t = store_job_previous(j, t)) {
-        if (!brake.waiting && task_last_event_ms(t) < s->wall_ms - duration_ms) break;
-        s->step.sla_looks += brake.waiting ? LOOKUP_COST : 1;
+        if (!brake_waiting(s) && task_last_event_ms(t) < s->wall_ms - duration_ms) break;
+        s->step.sla_looks += brake_waiting(s) ? LOOKUP_COST : 1;
         if (task_runs_healthy(t)) n -= task_age_ms(s, t) <= duration_ms || !task_is_available(s, t);
     }
     return n >= needed;

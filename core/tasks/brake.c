@@ -21,16 +21,15 @@ struct waiting_task {
 };
 
 struct failed_agent {
-    uint32_t lost; /* stored tasks that were given up in the present minute */
-    UT_hash_handle hh;
-    char id[];
+    struct map_link by_id; /* first member */
+    uint32_t lost;         /* stored tasks that were given up in the present minute */
 };
 
 struct brake {
     /* The present minute begins with the first failure after the last one. */
     int64_t minute_ms;
     uint32_t tasks, all_agents;
-    struct failed_agent *agents;
+    struct map agents;
     uint32_t most_lost; /* the highest value of failed_agent.lost */
 
     struct waiting_task *waiting; /* by id */
@@ -45,16 +44,6 @@ struct brake {
 
 /* ---------------- how many have failed ---------------- */
 
-static void forget_agents(struct brake *b)
-{
-    struct failed_agent *a, *next;
-    HASH_ITER(hh, b->agents, a, next)
-    {
-        HASH_DEL(b->agents, a);
-        free(a);
-    }
-}
-
 static void renew_minute(struct sched *s)
 {
     struct brake *b = s->brake;
@@ -62,14 +51,7 @@ static void renew_minute(struct sched *s)
     b->minute_ms = s->mono_ms;
     b->tasks = b->most_lost = 0;
     b->all_agents = store_busy_agents(s->store);
-    forget_agents(b);
-}
-
-static struct failed_agent *find_failed_agent(const struct brake *b, struct str id)
-{
-    struct failed_agent *a = NULL;
-    if (id.p) HASH_FIND(hh, b->agents, id.p, id.n, a);
-    return a;
+    map_delete_all(&b->agents);
 }
 
 /* One dead agent is no mass failure, however many tasks it had: an agent that accounts for most of the lost tasks may
@@ -77,13 +59,13 @@ static struct failed_agent *find_failed_agent(const struct brake *b, struct str 
 static bool is_too_much(const struct sched *s, struct str agent_id, bool is_stored)
 {
     const struct brake *b = s->brake;
-    const struct failed_agent *a = find_failed_agent(b, agent_id);
+    const struct failed_agent *a = (struct failed_agent *)map_find(&b->agents, agent_id);
     if (is_stored && a && 2 * a->lost > b->tasks) return false;
 
     uint32_t tasks = b->most_lost > s->config.mass_failure_max_tasks ? b->tasks - b->most_lost + 1 : b->tasks;
     if (s->config.mass_failure_max_tasks && tasks >= s->config.mass_failure_max_tasks) return true;
 
-    int64_t percent = s->config.mass_failure_max_agents, agents = HASH_COUNT(b->agents) + 1;
+    int64_t percent = s->config.mass_failure_max_agents, agents = map_count(&b->agents) + 1;
     if (!percent || a || !agent_id.p) return false;
     return agents > FEW_AGENTS && 100 * agents > percent * b->all_agents;
 }
@@ -92,12 +74,8 @@ static void count(struct brake *b, struct str agent_id, bool is_stored)
 {
     b->tasks++;
     if (!agent_id.p) return;
-    struct failed_agent *a = find_failed_agent(b, agent_id);
-    if (!a) {
-        a = xcalloc(1, sizeof(*a) + agent_id.n + 1);
-        memcpy(a->id, agent_id.p, agent_id.n);
-        HASH_ADD_KEYPTR(hh, b->agents, a->id, agent_id.n, a);
-    }
+    struct failed_agent *a = (struct failed_agent *)map_find(&b->agents, agent_id);
+    if (!a) a = map_add_new(&b->agents, agent_id, sizeof(*a));
     a->lost += is_stored;
     if (a->lost > b->most_lost) b->most_lost = a->lost;
 }
@@ -111,15 +89,6 @@ static struct waiting_task *find(const struct brake *b, struct str id)
     return w;
 }
 
-static struct str put(char **at, struct str text)
-{
-    if (!text.p) return text;
-    struct str copy = { *at, text.n };
-    memcpy(*at, text.p, text.n);
-    *at += text.n + 1;
-    return copy;
-}
-
 static void on_ask(struct sched *s, struct sched_timer *t);
 
 static void hold(struct sched *s)
@@ -131,7 +100,7 @@ static void hold(struct sched *s)
     stat_add(b->n_times, 1);
     logline(LOG_ERROR, "mass-failure",
             "tasks=%u agents=%u of_agents=%u hint=\"further tasks are held: see /massfailure\"", b->tasks,
-            HASH_COUNT(b->agents), b->all_agents);
+            map_count(&b->agents), b->all_agents);
     sched_timer_set(s, &b->ask, TIMER_NEEDS_FRAMEWORK, SECOND_MS, on_ask);
 }
 
@@ -143,8 +112,8 @@ static void wait(struct sched *s, struct str id, struct str agent_id)
     if (HASH_COUNT(b->waiting) >= LIMIT_WAITING_FAILURES) return;
     struct waiting_task *w = xcalloc(1, sizeof(*w) + id.n + agent_id.n + 2);
     char *at = w->bytes;
-    w->id = put(&at, id);
-    w->agent_id = put(&at, agent_id);
+    w->id = str_put(&at, id);
+    w->agent_id = str_put(&at, agent_id);
     HASH_ADD_KEYPTR(hh, b->waiting, w->id.p, w->id.n, w);
     DL_APPEND(b->queue, w);
     stat_set(b->n_waiting, HASH_COUNT(b->waiting));
@@ -166,6 +135,11 @@ static void let_go(struct sched *s, struct waiting_task *w)
     if (b->waiting) return;
     sched_timer_cancel(s, &b->ask);
     logline(LOG_INFO, "mass-failure-over", "seconds=%lld", (long long)(s->mono_ms - b->since_ms) / SECOND_MS);
+}
+
+uint32_t brake_waiting(const struct sched *s)
+{
+    return HASH_COUNT(s->brake->waiting);
 }
 
 bool brake_doubts(const struct sched *s, struct str task_id)
@@ -261,7 +235,7 @@ void brake_look(const struct sched *s, struct brake_state *ret)
                                  .since_ms = b->wall_since_ms,
                                  .confirmed_ms = confirmed_ms > 0 ? confirmed_ms : 0,
                                  .tasks = b->tasks,
-                                 .agents = HASH_COUNT(b->agents) };
+                                 .agents = map_count(&b->agents) };
 }
 
 static void init(struct sched *s)
@@ -274,7 +248,7 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     while (s->brake->waiting) remove_waiting(s->brake, s->brake->waiting);
-    forget_agents(s->brake);
+    map_delete_all(&s->brake->agents);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)

@@ -21,6 +21,8 @@ bool brake_allows(struct sched *s, struct str task_id, struct str agent_id);
 /* The task is alive, has ended, or somebody has asked for its end: it need not wait. */
 void brake_forget(struct sched *s, struct str task_id);
 
+/* How many tasks wait; 0: the brake does not hold. */
+uint32_t brake_waiting(const struct sched *s);
 /* Whether the task waits: it may not be there any more. */
 bool brake_doubts(const struct sched *s, struct str task_id);
 

@@ -284,7 +284,7 @@ bool creation_may_start(struct command *c, uint32_t n)
 void creation_start(struct command *c, const struct new_instances *wanted)
 {
     struct creation *k = creation_new(c->s, wanted->config, wanted->first, wanted->n);
-    if (wanted->ids) k->ids = memcpy(ARENA_ARRAY(&k->l.arena, int32_t, k->n), wanted->ids, k->n * sizeof(*k->ids));
+    if (wanted->ids) k->ids = ARENA_EXTEND(&k->l.arena, wanted->ids, k->n, 0);
     if (wanted->version) k->version = copy_version(k, wanted->version);
     k->version_number = wanted->version_number;
     long_command_start(c, &k->l, &creation_kind);

@@ -12,6 +12,7 @@
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
+#include <utlist.h>
 
 struct ended_task {
     struct sched_timer timer; /* history_prune_threshold */
@@ -25,8 +26,8 @@ struct ended_task {
 
 struct job_history {
     struct sched_timer timer; /* set while the job has too many: when its oldest may go */
-    struct ended_task *head, *tail;
-    struct api_job_key key; /* in `arena` */
+    struct ended_task *head;
+    const struct api_job_key *key; /* in `arena` */
     struct arena arena;
     struct map_link by_text; /* of the key */
 };
@@ -40,14 +41,7 @@ struct history {
 static void forget(struct sched *s, struct ended_task *e)
 {
     struct job_history *j = e->job;
-    if (e->prev)
-        e->prev->next = e->next;
-    else
-        j->head = e->next;
-    if (e->next)
-        e->next->prev = e->prev;
-    else
-        j->tail = e->prev;
+    DL_DELETE(j->head, e);
     sched_timer_cancel(s, &e->timer);
     table_remove(&s->history->tasks, &e->by_id);
     free(e);
@@ -77,7 +71,7 @@ static void on_old(struct sched *s, struct sched_timer *t)
 
 static bool has_too_many(const struct sched *s, const struct job_history *j)
 {
-    const struct job *job = store_job(s->store, &j->key);
+    const struct job *job = store_job(s->store, j->key);
     return job && (int64_t)job->n_terminal > s->config.history_max_per_job_threshold;
 }
 
@@ -95,7 +89,7 @@ static void on_surplus(struct sched *s, struct sched_timer *t)
         sched_timer_set(s, t, TIMER_NEEDS_NOTHING, until_removable(s, j), on_surplus);
         return;
     }
-    bool last = j->head == j->tail;
+    bool last = !j->head->next;
     delete_task(s, j->head);
     if (!last) sched_timer_set(s, t, TIMER_NEEDS_NOTHING, until_removable(s, j), on_surplus);
 }
@@ -106,9 +100,7 @@ static struct job_history *job_history_of(struct sched *s, const struct api_job_
     struct map_link *known = map_find(&s->history->jobs, text);
     if (known) return container_of(known, struct job_history, by_text);
     struct job_history *j = xcalloc(1, sizeof(*j));
-    j->key = (struct api_job_key){ .role = arena_str(&j->arena, key->role),
-                                   .environment = arena_str(&j->arena, key->environment),
-                                   .name = arena_str(&j->arena, key->name) };
+    j->key = thrift_clone(&api_job_key_desc, key, &j->arena);
     map_add(&s->history->jobs, &j->by_text, arena_str(&j->arena, text));
     return j;
 }
@@ -120,12 +112,7 @@ static struct ended_task *remember(struct sched *s, const struct task *t, int64_
     e->id = (struct str){ e->bytes, t->id.n };
     e->ended_ms = s->mono_ms - age_ms;
     struct job_history *j = e->job = job_history_of(s, task_job(t));
-    e->prev = j->tail;
-    if (j->tail)
-        j->tail->next = e;
-    else
-        j->head = e;
-    j->tail = e;
+    DL_APPEND(j->head, e);
     table_add(&s->history->tasks, &e->by_id, hash_key(e->id.p, e->id.n));
     return e;
 }

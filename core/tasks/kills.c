@@ -153,33 +153,24 @@ int64_t kill_backoff(struct sched *s, int64_t last_ms)
 /* ---------------- strays ---------------- */
 
 struct stray {
+    struct map_link by_id; /* first member */
     struct sched_timer timer;
     int64_t backoff_ms;
     uint32_t retries;
-    char *task_id, *agent_id; /* agent_id may be NULL */
-    UT_hash_handle hh;
+    char *agent_id; /* may be NULL */
 };
-
-static struct stray *stray_find(const struct sched *s, struct str task_id)
-{
-    struct stray *k = NULL;
-    if (s->strays && task_id.p) HASH_FIND(hh, s->strays, task_id.p, task_id.n, k);
-    return k;
-}
 
 static void stray_free(struct sched *s, struct stray *k)
 {
     sched_timer_cancel(s, &k->timer);
-    HASH_DEL(s->strays, k);
-    free(k->task_id);
     free(k->agent_id);
-    free(k);
+    map_delete(&s->strays, k);
 }
 
 static void on_stray_retry(struct sched *s, struct sched_timer *t)
 {
     struct stray *k = container_of(t, struct stray, timer);
-    kill_retry(s, str_c(k->task_id), str_c(k->agent_id));
+    kill_retry(s, k->by_id.key, str_c(k->agent_id));
     k->backoff_ms = kill_backoff(s, k->backoff_ms);
     if (++k->retries < LIMIT_STRAY_RETRIES)
         sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, k->backoff_ms, on_stray_retry);
@@ -189,25 +180,23 @@ static void on_stray_retry(struct sched *s, struct sched_timer *t)
 
 void kill_pursue_stray(struct sched *s, struct str task_id, struct str agent_id)
 {
-    if (!task_id.p || stray_find(s, task_id) || HASH_COUNT(s->strays) >= LIMIT_STRAYS) return;
+    if (!task_id.p || map_find(&s->strays, task_id) || map_count(&s->strays) >= LIMIT_STRAYS) return;
 
-    struct stray *k = xcalloc(1, sizeof(*k));
-    k->task_id = xstrndup(task_id.p, task_id.n);
+    struct stray *k = map_add_new(&s->strays, task_id, sizeof(*k));
     k->agent_id = agent_id.p ? xstrndup(agent_id.p, agent_id.n) : NULL;
     k->backoff_ms = kill_backoff(s, 0);
-    HASH_ADD_KEYPTR(hh, s->strays, k->task_id, (unsigned)strlen(k->task_id), k);
     sched_timer_set(s, &k->timer, TIMER_NEEDS_FRAMEWORK, k->backoff_ms, on_stray_retry);
 }
 
 void kill_forget_stray(struct sched *s, struct str task_id)
 {
-    struct stray *k = stray_find(s, task_id);
+    struct stray *k = (struct stray *)map_find(&s->strays, task_id);
     if (k) stray_free(s, k);
 }
 
 static void release(struct sched *s)
 {
-    while (s->strays) stray_free(s, s->strays);
+    while (s->strays.first) stray_free(s, (struct stray *)s->strays.first);
 }
 
 const struct sched_feature kills_feature = { .release = release };

@@ -5,10 +5,8 @@
 enum stop_cause task_stop_cause(const struct task *t)
 {
     /* The first request to stop decides, however the task exits afterwards. */
-    for (uint32_t i = 0; i < t->n_events; i++) {
-        if (status_in(t->events[i].status, ST(KILLING) | ST(RESTARTING))) return STOP_USER;
-        if (status_in(t->events[i].status, ST(DRAINING) | ST(PREEMPTING))) return STOP_PLATFORM;
-    }
+    const struct task_event *order = task_first_event(t, ST(KILLING) | ST(RESTARTING) | ST(DRAINING) | ST(PREEMPTING));
+    if (order) return status_in(order->status, ST(KILLING) | ST(RESTARTING)) ? STOP_USER : STOP_PLATFORM;
 
     if (!status_in(t->status, TASKS_TERMINAL)) return STOP_NONE;
     if (status_in(t->status, ST(FAILED) | ST(FINISHED))) return STOP_OWN_FAILURE;

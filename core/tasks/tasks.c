@@ -90,12 +90,11 @@ static struct str new_task_id(struct sched *s, const struct api_job_key *k, int3
 /* A shallow copy with room for one more event, in the memory of the step. */
 static struct api_scheduled_task *draft_of(struct sched *s, const struct task *t)
 {
+    step_pin(&s->step, t); /* the store replaces it by the new version */
     struct arena *a = &s->step.scratch;
     struct api_scheduled_task *d = ARENA_NEW(a, struct api_scheduled_task);
     task_to_stored(t, d, a);
-    struct api_task_event *events = ARENA_ARRAY(a, struct api_task_event, d->n_task_events + 1);
-    if (d->n_task_events) memcpy(events, d->task_events, d->n_task_events * sizeof *events);
-    d->task_events = events;
+    d->task_events = ARENA_EXTEND(a, d->task_events, d->n_task_events, 1);
     return d;
 }
 
@@ -167,11 +166,6 @@ static void draft_move(struct sched *s, struct api_scheduled_task *d, enum api_s
                                                                   .facts = facts };
 }
 
-static const struct task *save(struct sched *s, const struct api_scheduled_task *d)
-{
-    return step_save_task(&s->step, d);
-}
-
 /* ---------------- changes ---------------- */
 
 static void log_transition(struct str id, const char *from, enum api_schedule_status to, const char *cause,
@@ -192,7 +186,7 @@ static struct task_facts facts_of(const struct task *t)
     f.is_service = t->config->api->is_service;
     f.max_task_failures = t->config->api->max_task_failures;
     f.failure_count = t->failure_count;
-    for (uint32_t i = 0; i < t->n_events; i++) f.was_killing |= t->events[i].status == API_SCHEDULE_STATUS_KILLING;
+    f.was_killing = task_has_been_in(t, ST(KILLING));
     return f;
 }
 
@@ -217,7 +211,7 @@ static void enter(struct sched *s, struct api_scheduled_task *d, enum api_schedu
     assert(actions == TASK_SAVE);
     (void)legal;
     draft_move(s, d, to, message, facts);
-    const struct task *t = save(s, d);
+    const struct task *t = step_save_task(&s->step, d);
     log_transition(t->id, "INIT", to, cause, message);
     task_changed(s, t, API_SCHEDULE_STATUS_INIT, false);
 }
@@ -237,40 +231,30 @@ void task_insert_extra(struct sched *s, struct config *config, int32_t instance)
 void task_make_regular(struct sched *s, const struct task *t)
 {
     assert(t->is_extra);
-    step_pin(&s->step, t); /* the store replaces it by the new version */
     struct api_scheduled_task *d = draft_of(s, t);
     d->task_events[0].message = STR("Began as an extra instance.");
     d->task_events[0].facts = NULL;
-    save(s, d);
+    step_save_task(&s->step, d);
 }
 
 void task_make_extra(struct sched *s, const struct task *t, int32_t instance)
 {
     assert(t->status == API_SCHEDULE_STATUS_KILLING && !t->is_extra);
     assert(!store_job_instance(store_job_of(t), instance));
-    step_pin(&s->step, t); /* the store replaces it by the new version */
     struct api_scheduled_task *d = draft_of(s, t);
     d->assigned_task->instance_id = instance;
     d->task_events[0].message =
         arena_strf(&s->step.scratch, MESSAGE_EXTRA " It was instance %d, and is completing its work.", t->instance_id);
     d->task_events[0].facts = draft_facts(s, (struct api_task_event_facts){ .is_extra = true });
-    task_changed(s, save(s, d), (int)t->status, false);
-}
-
-const struct task_event *task_first_event(const struct task *t, uint32_t states)
-{
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (status_in(t->events[i].status, states)) return &t->events[i];
-    return NULL;
+    task_changed(s, step_save_task(&s->step, d), (int)t->status, false);
 }
 
 static const struct task *save_facts(struct sched *s, const struct task *t, const struct task_event *event,
                                      struct api_task_event_facts facts)
 {
-    step_pin(&s->step, t); /* the store replaces it by the new version */
     struct api_scheduled_task *d = draft_of(s, t);
     d->task_events[event - t->events].facts = draft_facts(s, facts);
-    return save(s, d);
+    return step_save_task(&s->step, d);
 }
 
 void task_set_image_id(struct sched *s, const struct task *t, struct str id)
@@ -310,10 +294,9 @@ void task_set_command_runs(struct sched *s, const struct task *t)
 void task_rewrite(struct sched *s, const struct task *t, const struct config *config)
 {
     assert(status_in(t->status, TASKS_ACTIVE));
-    step_pin(&s->step, t); /* the store replaces it by the new version */
     struct api_scheduled_task *d = draft_of(s, t);
     d->assigned_task->task = (struct api_task_config *)config->api;
-    task_rewritten(s, save(s, d));
+    task_rewritten(s, step_save_task(&s->step, d));
 }
 
 void task_prepare(struct sched *s, const struct config *config, int32_t instance, int64_t created_ms, struct arena *a,
@@ -371,7 +354,7 @@ static const struct task *save_change(struct sched *s, const struct task *t, con
         d->n_task_events--; /* the order to stop it came after its exit, and must not count as the cause */
     struct api_task_event_facts facts = { .note = o->note, .stop = (struct api_planned_stop *)o->stop };
     draft_move(s, d, o->to, o->message, draft_facts(s, facts));
-    const struct task *now = save(s, d);
+    const struct task *now = step_save_task(&s->step, d);
     task_changed(s, now, (int)t->status, false);
     return now;
 }
@@ -441,7 +424,7 @@ enum task_result task_change(struct sched *s, struct str task_id, const struct t
         actions |= kill;
     }
 
-    if (t) step_pin(&s->step, t); /* the store replaces it by the new version */
+    if (t && !(actions & TASK_SAVE)) step_pin(&s->step, t); /* it may be deleted; draft_of() pins any other */
     carry_out(s, t, t ? t->id : task_id, o, actions);
     const char *from_name = t ? status_name(from) : "absent";
     if (change != TASK_CHANGED) return refused(s, task_id, from_name, o, change);
@@ -468,13 +451,12 @@ void task_set_health(struct sched *s, struct str task_id, bool healthy)
     const struct task *t = store_task(s->store, task_id);
     if (!t || t->status != API_SCHEDULE_STATUS_RUNNING || t->unhealthy != healthy) return;
 
-    step_pin(&s->step, t); /* the store replaces it by the new version */
     struct api_scheduled_task *d = draft_of(s, t);
     if (!healthy) drop_health_events(d);
     struct api_task_event_facts facts = { .note =
                                               healthy ? API_TASK_EVENT_NOTE_HEALTHY : API_TASK_EVENT_NOTE_UNHEALTHY };
     draft_move(s, d, t->status, healthy ? STR(MESSAGE_HEALTHY) : STR(MESSAGE_UNHEALTHY), draft_facts(s, facts));
-    task_changed(s, save(s, d), (int)t->status, false);
+    task_changed(s, step_save_task(&s->step, d), (int)t->status, false);
     logline(LOG_INFO, "task-health", "task=%.*s healthy=%s", STR_ARG(t->id), healthy ? "true" : "false");
 }
 
@@ -487,7 +469,6 @@ const struct task *task_assign(struct sched *s, const struct task *t, struct str
     assert(legal == TASK_CHANGED);
     assert(actions == TASK_SAVE);
     (void)legal;
-    step_pin(&s->step, t); /* the store replaces it by the new version */
     enum api_schedule_status from = t->status;
     struct api_scheduled_task *d = draft_of(s, t);
     struct api_assigned_task *at = d->assigned_task;
@@ -505,7 +486,7 @@ const struct task *task_assign(struct sched *s, const struct task *t, struct str
                    draft_facts(s, (struct api_task_event_facts){ .note = API_TASK_EVENT_NOTE_DOWNLOADS_VARIABLES }));
     else
         draft_move(s, d, API_SCHEDULE_STATUS_ASSIGNED, (struct str){ 0 }, NULL);
-    const struct task *now = save(s, d);
+    const struct task *now = step_save_task(&s->step, d);
     log_transition(now->id, status_name(from), API_SCHEDULE_STATUS_ASSIGNED, "assign", (struct str){ 0 });
     task_changed(s, now, (int)from, false);
     return now;
@@ -528,20 +509,10 @@ uint32_t tasks_delete(struct sched *s, const struct str *ids, uint32_t n, const 
 
 const char *task_result_name(enum task_result r)
 {
-    switch (r) {
-    case TASK_RESULT_NOOP:
-        return "NOOP";
-    case TASK_RESULT_SUCCESS:
-        return "SUCCESS";
-    case TASK_RESULT_ILLEGAL:
-        return "ILLEGAL";
-    case TASK_RESULT_ILLEGAL_WITH_SIDE_EFFECTS:
-        return "ILLEGAL_WITH_SIDE_EFFECTS";
-    case TASK_RESULT_INVALID_CAS_STATE:
-        return "INVALID_CAS_STATE";
-    }
-    assert(!"no such result");
-    return "";
+    static const char *const names[] = { "NOOP", "SUCCESS", "ILLEGAL", "ILLEGAL_WITH_SIDE_EFFECTS",
+                                         "INVALID_CAS_STATE" };
+    assert((size_t)r < sizeof(names) / sizeof(*names));
+    return names[r];
 }
 
 void task_restart(struct sched *s, const struct task *t, struct str message)

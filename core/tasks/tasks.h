@@ -47,12 +47,6 @@ void task_make_regular(struct sched *s, const struct task *t);
 void task_make_extra(struct sched *s, const struct task *t, int32_t instance);
 /* Stores task_image_id(), without an event. */
 void task_set_image_id(struct sched *s, const struct task *t, struct str id);
-/* The first time that the task entered one of the states. NULL: it has never been in any. */
-const struct task_event *task_first_event(const struct task *t, uint32_t states);
-static inline bool task_has_been_in(const struct task *t, uint32_t states)
-{
-    return task_first_event(t, states) != NULL;
-}
 /* Whether its main process was known to run while it was STARTING. That is stored, without an event, for a task with
  * an image and for a group that fetches. */
 bool task_command_runs(const struct task *t);

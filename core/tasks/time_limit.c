@@ -106,10 +106,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 static void release(struct sched *s)
 {
     struct time_limits *all = s->time_limits;
-    for (struct map_link *l = all->tasks.first, *next; l; l = next) {
-        next = l->next;
-        forget_task(s, (struct limited_task *)l);
-    }
+    while (all->tasks.first) forget_task(s, (struct limited_task *)all->tasks.first);
     store_walk_end(s->store, &all->walk);
 }
 

@@ -7,6 +7,17 @@ struct str metadata_value(const struct api_metadata *v, uint32_t n, struct str k
     return (struct str){ 0 };
 }
 
+void task_set_option(struct api_task_config *task, const char *key, struct str value, struct arena *a)
+{
+    struct api_metadata *all = ARENA_ARRAY(a, struct api_metadata, task->n_metadata + 1);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < task->n_metadata; i++)
+        if (!str_eq(task->metadata[i].key, str_c(key))) all[n++] = task->metadata[i];
+    if (value.p) all[n++] = (struct api_metadata){ str_c(key), arena_str(a, value) };
+    THRIFT_SET(task, metadata, all);
+    task->n_metadata = n;
+}
+
 int32_t option_positive(struct str text)
 {
     int64_t n = 0;

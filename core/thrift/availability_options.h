@@ -21,6 +21,8 @@ struct max_unavailable {
 
 /* The value of an entry; unset if there is none. */
 struct str metadata_value(const struct api_metadata *v, uint32_t n, struct str key);
+/* Replaces the option by one at the end of a new list. An unset value removes it. */
+void task_set_option(struct api_task_config *task, const char *key, struct str value, struct arena *a);
 /* A decimal number from 1 to INT32_MAX; 0 for anything else. */
 int32_t option_positive(struct str text);
 struct max_unavailable max_unavailable_parse(struct str text);

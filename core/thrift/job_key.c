@@ -25,7 +25,7 @@ bool job_key_valid(const struct api_job_key *k)
 
 bool job_key_eq(const struct api_job_key *a, const struct api_job_key *b)
 {
-    return str_eq(a->role, b->role) && str_eq(a->environment, b->environment) && str_eq(a->name, b->name);
+    return job_keys_share_environment(a, b) && str_eq(a->name, b->name);
 }
 
 struct str job_key_text(const struct api_job_key *k, struct arena *a)

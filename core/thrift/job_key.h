@@ -11,6 +11,19 @@ bool identifier_valid(struct str s);
 /* Three valid identifiers. False for NULL. */
 bool job_key_valid(const struct api_job_key *k);
 bool job_key_eq(const struct api_job_key *a, const struct api_job_key *b);
+/* Whether both have the same role and environment. */
+static inline bool job_keys_share_environment(const struct api_job_key *a, const struct api_job_key *b)
+{
+    return str_eq(a->role, b->role) && str_eq(a->environment, b->environment);
+}
+
+/* The parts of "role/environment/name". They point into the text, so only the last can end with a NUL. */
+static inline struct api_job_key job_key_split(struct str text)
+{
+    struct str role = str_cut(&text, '/'), environment = str_cut(&text, '/');
+    return (struct api_job_key){ role, environment, text };
+}
+
 /* Production keeps its secrets after a destruction, and gets more warnings. admin/ui/lib/jobs.js has the same rule. */
 static inline bool job_is_production(const struct api_job_key *k)
 {

@@ -51,8 +51,7 @@ struct api_job_configuration job_without_marks(const struct api_job_configuratio
     struct release_marks marks = task_marks(job->task_config);
     if (!marks.image_id.p && !marks.forced_by.p) return copy;
 
-    copy.task_config = ARENA_NEW(a, struct api_task_config);
-    *copy.task_config = *job->task_config;
+    copy.task_config = ARENA_COPY(a, job->task_config);
     task_set_marks(copy.task_config, (struct release_marks){ 0 }, a);
     return copy;
 }

@@ -225,8 +225,7 @@ static void details_by_key(struct command *c, const struct api_job_update_key *k
     }
     struct api_get_job_update_details_result *r = ARENA_NEW(c->a, struct api_get_job_update_details_result);
     step_image(&c->s->step, 0);
-    r->details = ARENA_NEW(c->a, struct api_job_update_details);
-    *r->details = *d;
+    r->details = ARENA_COPY(c->a, d);
     omit_notes(r->details, c->a);
     r->details->waiting_for = update_waiting_for(c->s, d, c->a);
     command_result(c)->get_job_update_details_result = r;

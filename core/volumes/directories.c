@@ -69,7 +69,7 @@ const struct api_directory_copy *directory_find_copy(const struct api_shared_dir
 
 struct str directory_path_of_job(const struct api_shared_directory *d, const struct api_job_key *job)
 {
-    if (!str_eq(d->key->role, job->role) || !str_eq(d->key->environment, job->environment)) return (struct str){ 0 };
+    if (!job_keys_share_environment(d->key, job)) return (struct str){ 0 };
     for (uint32_t i = 0; i < d->n_paths; i++)
         if (str_eq(d->paths_keys[i], job->name)) return d->paths[i];
     return (struct str){ 0 };

@@ -153,8 +153,7 @@ struct layout volume_layout_for(const struct api_persistent_volume *v, const str
 const struct launch_plan *volume_plan_for(const struct api_persistent_volume *v, const struct config *config,
                                           struct arena *a)
 {
-    struct launch_plan *plan = ARENA_NEW(a, struct launch_plan);
-    *plan = *config_plan(config);
+    struct launch_plan *plan = ARENA_COPY(a, config_plan(config));
     if (!plan->has_image) return plan;
 
     struct layout l = volume_layout_for(v, plan, a);

@@ -17,19 +17,13 @@ enum {
 
 /* ---------------- stored tasks ---------------- */
 
-/* An older leader assigns a task with `data` to any agent, but cannot launch it. */
-static bool has_started(const struct task *t)
-{
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (status_in(t->events[i].status, ST(STARTING) | ST(RUNNING))) return true;
-    return false;
-}
-
 /* A task with `data` that has started on an agent proves that its instance has a volume there. Tasks are visited in the
  * order of their creation, so the latest one decides. */
 static void infer_volume(struct sched *s, const struct task *t)
 {
-    if (!t->slave_id.p || !t->slave_host.p || !task_data_mb(t->config->api) || !has_started(t)) return;
+    if (!t->slave_id.p || !t->slave_host.p || !task_data_mb(t->config->api) ||
+        !task_has_been_in(t, ST(STARTING) | ST(RUNNING)))
+        return;
     const struct api_persistent_volume *known = store_first_instance_volume(s->store, task_job(t), t->instance_id);
     if (known) {
         /* A record of any other kind means that none was lost. */

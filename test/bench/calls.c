@@ -106,7 +106,7 @@ static void convert_tasks(struct direct *d, struct sched_update *u, const struct
 
 static void count_roles(struct direct *d, struct sched_update *u, const struct api_response *r)
 {
-    sched_update_complete(u);
+    answer_tasks_complete(&u->answer, &u->arena);
     jmh_require(r->result->role_summary_result->n_summaries == ((struct bench *)d)->expected, "all roles are listed");
 }
 

@@ -269,7 +269,7 @@ void rig_step(struct rig *r, struct sched_event *ev)
     sched_step(r->s, ev, &r->update);
     r->work = work_done() - before;
     if (ev->type != EV_LEADING) check_work(r);
-    sched_update_complete(&r->update);
+    answer_tasks_complete(&r->update.answer, &r->update.arena);
     r->steps++;
     keep_prepared(r);
     for (uint32_t i = 0; i < r->update.n_ops; i++) mirror_op(r, &r->update.ops[i]);

@@ -181,13 +181,11 @@ static const struct task *examine_offer(struct sched *s, const struct offer *o, 
 
 static void on_offers(struct sched *s, const struct offer *offers, uint32_t n)
 {
-    struct brake_state brake;
-    brake_look(s, &brake);
-    if (!s->host_checks->had_tasks && !brake.waiting) return;
+    if (!s->host_checks->had_tasks && !brake_waiting(s)) return;
 
     struct task_list witnesses = { ARENA_ARRAY(&s->step.scratch, const struct task *, n), 0 };
     for (uint32_t i = 0; i < n; i++) {
-        const struct task *witness = examine_offer(s, &offers[i], brake.waiting > 0);
+        const struct task *witness = examine_offer(s, &offers[i], brake_waiting(s) > 0);
         if (witness) witnesses.v[witnesses.n++] = witness;
     }
     reconcile_tasks(s, witnesses);

@@ -269,7 +269,7 @@ bool port_awaits_absent_agent(const struct sched *s, struct str host, uint32_t p
     struct freed_host *found = find_host(s, host);
     const struct freed_port *freed = find_port(found, port);
     if (!freed || !is_known_to_absent_agent(all, freed)) return false;
-    if (str_eq(freed->job.role, job->role) && str_eq(freed->job.environment, job->environment)) return false;
+    if (job_keys_share_environment(&freed->job, job)) return false;
     return note_withholding(all, found);
 }
 

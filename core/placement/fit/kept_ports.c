@@ -63,7 +63,7 @@ static const struct api_job_key *application_of(const struct sched *s, const str
 static bool yields_to(const struct sched *s, const struct job *keeper, const struct api_job_key *asker)
 {
     if (job_key_eq(&keeper->key, asker)) return true;
-    if (!str_eq(keeper->key.role, asker->role) || !str_eq(keeper->key.environment, asker->environment)) return false;
+    if (!job_keys_share_environment(&keeper->key, asker)) return false;
     if (keeper->record->goal == API_JOB_GOAL_ENDED) return true;
 
     const struct api_job_key *own = application_of(s, keeper), *other = application_of(s, store_job(s->store, asker));

@@ -19,11 +19,8 @@ void offer_use(struct sched *s, struct held_offer *o, const struct launch_task *
 {
     if (!o->n_launches) DL_APPEND2(s->placement->offers.used, o, prev_used, next_used);
     if (o->n_launches == o->cap_launches) {
-        uint32_t cap = o->cap_launches ? 2 * o->cap_launches : 1; /* most offers get one task */
-        struct launch_task *more = ARENA_ARRAY(&o->arena, struct launch_task, cap);
-        if (o->n_launches) memcpy(more, o->launches, o->n_launches * sizeof(*more));
-        o->launches = more;
-        o->cap_launches = cap;
+        o->cap_launches = o->cap_launches ? 2 * o->cap_launches : 1; /* most offers get one task */
+        o->launches = ARENA_EXTEND(&o->arena, o->launches, o->n_launches, o->cap_launches - o->n_launches);
     }
     (void)task_ref(t->task);
     o->launches[o->n_launches++] = *t;

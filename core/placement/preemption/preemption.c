@@ -276,9 +276,7 @@ static void on_slice(struct sched *s, struct sched_timer *t)
  * lasts while there are such tasks. The same holds for the tasks that a migration needs. */
 static void forget_if_in_doubt(struct sched *s)
 {
-    struct brake_state b;
-    brake_look(s, &b);
-    bool has_doubts = b.waiting || migrations_exist(s);
+    bool has_doubts = brake_waiting(s) || migrations_exist(s);
     if (has_doubts || s->preemption->had_doubts) victim_index_forget(s);
     s->preemption->had_doubts = has_doubts;
 }

@@ -130,7 +130,7 @@ bool is_more_important(const struct sched *s, const struct api_task_config *conf
 
     /* What a token of one environment has deployed has precedence only there. */
     const struct api_job_key *own = config->job, *foreign = other->job;
-    if (str_eq(own->role, foreign->role) && str_eq(own->environment, foreign->environment)) return true;
+    if (job_keys_share_environment(own, foreign)) return true;
     return !job_is_confined(s, own);
 }
 

@@ -164,7 +164,7 @@ static void jobs_leave_the_loop_above_the_limit(void **state)
         size_t charged = sched_update_bytes(&u);
 
         kill_job(&r, 0);
-        sched_update_complete(&u);
+        answer_tasks_complete(&u.answer, &u.arena);
         const struct api_get_jobs_result *jobs = response->result->get_jobs_result;
         assert_int_equal(jobs->n_configs, LIMIT_READ_ROWS + extra);
         assert_string_equal(jobs->configs[0].key->name.p, "j0");
@@ -214,7 +214,7 @@ static void task_queries_leave_the_loop_above_the_limits(void **state)
         const struct api_response *response =
             begin_call(&r, "getTasksStatus", &(struct api_get_tasks_status_args){ &query }, &u);
         assert_int_equal(u.answer.work.fill != NULL, cases[i].is_large);
-        sched_update_complete(&u);
+        answer_tasks_complete(&u.answer, &u.arena);
         assert_int_equal(response->result->schedule_status_result->n_tasks, cases[i].n_found);
         sched_update_release(&u);
     }
