@@ -235,16 +235,6 @@ void method_permission(const struct method *m, struct buf *out)
 
 /* ---------------- what a call is about ---------------- */
 
-static const struct tfield *field_named(const struct tdesc *d, struct str name)
-{
-    const struct tfield *f = d->fields;
-    while (!str_eq(str_c(f->name), name)) {
-        f++;
-        assert(f < d->fields + d->n_fields);
-    }
-    return f;
-}
-
 /* The member of obj at the end of the path. NULL: there is no path, or a struct on the way is unset. */
 static const void *member_at(const struct tdesc *d, const void *obj, const char *path)
 {
@@ -252,7 +242,8 @@ static const void *member_at(const struct tdesc *d, const void *obj, const char 
     const struct tfield *f;
     for (;;) {
         const char *end = strchrnul(path, '.');
-        f = field_named(d, (struct str){ path, (uint32_t)(end - path) });
+        f = tdesc_field_by_name(d, (struct str){ path, (uint32_t)(end - path) }, &(uint32_t){ 0 });
+        assert(f);
         obj = tfield_value(f, obj);
         if (!*end || !obj) return obj;
         d = f->type.st;

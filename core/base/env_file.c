@@ -7,6 +7,8 @@
 #include <assert.h>
 #include <ctype.h>
 
+#define NAME_SIGNS "_.-[]"
+
 struct entry {
     struct map_link by_name; /* first member */
     struct str value;
@@ -59,23 +61,16 @@ static bool end_line(struct parser *p)
     return true;
 }
 
-static bool is_name_character(char c)
-{
-    return isalnum((unsigned char)c) || (c && strchr("_.-[]", c));
-}
-
 bool env_file_name_valid(struct str name)
 {
-    for (uint32_t i = 0; i < name.n; i++)
-        if (!is_name_character(name.p[i])) return false;
-    return name.n > 0;
+    return str_is_alnum_or(name, NAME_SIGNS);
 }
 
 /* Also skips the whitespace after it. */
 static struct str take_name(struct parser *p)
 {
     struct str name = { p->rest.p, 0 };
-    for (; is_name_character(peek(p)); take(p)) name.n++;
+    for (; char_is_alnum_or(peek(p), NAME_SIGNS); take(p)) name.n++;
     skip_blanks(p);
     return name;
 }
@@ -190,7 +185,7 @@ static const char *take_line(struct parser *p)
     if (end_line(p)) return NULL;
 
     struct str name = take_name(p);
-    if (str_eq(name, STR("export")) && is_name_character(peek(p))) name = take_name(p);
+    if (str_eq(name, STR("export")) && char_is_alnum_or(peek(p), NAME_SIGNS)) name = take_name(p);
     if (!name.n) return expected;
 
     /* A name alone passes on a variable of the environment, if that has it. */

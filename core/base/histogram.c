@@ -1,4 +1,5 @@
-#include "core/base/histogram.h"
+/* How often durations fall into certain ranges. */
+#include "core/base/stats_impl.h"
 
 #include "core/base/alloc.h"
 
@@ -26,16 +27,16 @@ struct stat_histogram {
     int64_t sum;
 };
 
-struct stat_histogram *histogram_get(struct stat_histogram **list, const char *name, enum histogram_scale scale)
+struct stat_histogram *stats_histogram(struct stats *s, const char *name, enum histogram_scale scale)
 {
-    struct stat_histogram *h = *list;
+    struct stat_histogram *h = s->histograms;
     while (h && strcmp(h->name, name) != 0) h = h->next;
     if (h) return h;
     h = xcalloc(1, sizeof(*h));
     h->name = xstrdup(name);
     h->bounds = bounds[scale];
-    h->next = *list;
-    return *list = h;
+    h->next = s->histograms;
+    return s->histograms = h;
 }
 
 void stat_histogram_add(struct stat_histogram *h, int64_t nanos)

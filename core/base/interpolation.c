@@ -7,19 +7,13 @@ enum { MAX_DEPTH = 16 }; /* of defaults within defaults */
 
 #define MALFORMED "\"${\" must be followed by a name and \"}\"; write $$ for a dollar sign"
 
-static struct str skip(struct str text, uint32_t n)
-{
-    assert(n <= text.n);
-    return (struct str){ text.p + n, text.n - n };
-}
-
 /* Empty if the text does not start with a name. */
 static struct str take_name(struct str *rest)
 {
     struct str name = { rest->p, 0 };
     if (rest->n && isdigit((unsigned char)rest->p[0])) return name;
     while (name.n < rest->n && (isalnum((unsigned char)rest->p[name.n]) || rest->p[name.n] == '_')) name.n++;
-    *rest = skip(*rest, name.n);
+    *rest = str_skip(*rest, name.n);
     return name;
 }
 
@@ -32,7 +26,7 @@ static bool take_braced(struct str *rest, struct str *ret)
         if (rest->p[i] == '}') open--;
         if (open) continue;
         *ret = (struct str){ rest->p, i };
-        *rest = skip(*rest, i + 1);
+        *rest = str_skip(*rest, i + 1);
         return true;
     }
     return false;
@@ -60,10 +54,10 @@ static const char *add_expression(struct interpolation *in, struct str inner, un
     }
 
     bool has_colon = inner.p[0] == ':';
-    if (has_colon) inner = skip(inner, 1);
+    if (has_colon) inner = str_skip(inner, 1);
     if (!inner.n) return MALFORMED;
     char operation = inner.p[0];
-    struct str word = skip(inner, 1), value = in->source.lookup(in->source.arg, name);
+    struct str word = str_skip(inner, 1), value = in->source.lookup(in->source.arg, name);
     bool is_set = value.p && (value.n || !has_colon);
 
     if (operation == '+') return is_set ? add_text(in, word, depth + 1, out) : NULL;
@@ -84,7 +78,7 @@ static const char *add_reference(struct interpolation *in, struct str *rest, uns
 {
     if (str_has_prefix(*rest, "{")) {
         struct str inner;
-        *rest = skip(*rest, 1);
+        *rest = str_skip(*rest, 1);
         if (!take_braced(rest, &inner)) return MALFORMED;
         return add_expression(in, inner, depth, out);
     }
@@ -95,7 +89,7 @@ static const char *add_reference(struct interpolation *in, struct str *rest, uns
         return NULL;
     }
 
-    if (str_has_prefix(*rest, "$")) *rest = skip(*rest, 1);
+    if (str_has_prefix(*rest, "$")) *rest = str_skip(*rest, 1);
     buf_addc(out, '$');
     return NULL;
 }

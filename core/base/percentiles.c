@@ -1,4 +1,6 @@
-#include "core/base/percentiles.h"
+/* Percentiles of what has been measured between two ticks: the stats `X_50_0_percentile`, `X_99_9_percentile` and so
+ * on. */
+#include "core/base/stats_impl.h"
 
 #include "core/base/alloc.h"
 #include "core/base/order.h"
@@ -19,9 +21,9 @@ struct stat_percentiles {
     uint64_t n;           /* how many there have been */
 };
 
-struct stat_percentiles *percentiles_get(struct stat_percentiles **list, struct stats *s, const char *name)
+struct stat_percentiles *stats_percentiles(struct stats *s, const char *name)
 {
-    struct stat_percentiles *p = *list;
+    struct stat_percentiles *p = s->percentiles;
     while (p && strcmp(p->name, name) != 0) p = p->next;
     if (p) return p;
     p = xcalloc(1, sizeof(*p));
@@ -32,8 +34,8 @@ struct stat_percentiles *percentiles_get(struct stat_percentiles **list, struct 
         p->stats[i] = stats_double(s, buf_cstr(&b));
         buf_release(&b);
     }
-    p->next = *list;
-    return *list = p;
+    p->next = s->percentiles;
+    return s->percentiles = p;
 }
 
 void stat_percentiles_add(struct stat_percentiles *p, int64_t value)

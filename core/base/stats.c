@@ -1,8 +1,7 @@
+#include "core/base/arena.h"
 #include "core/base/stats_impl.h"
 
-#include "core/base/histogram.h"
 #include "core/base/mask.h"
-#include "core/base/percentiles.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -38,12 +37,8 @@ static void stat_free(struct stat *st)
 void stats_free(struct stats *s)
 {
     if (!s) return;
-    HASH_CLEAR(hh, s->timers_by_name);
+    map_delete_all(&s->timers);
     table_release(&s->by_name.table);
-    for (struct stat_timer *t = s->timers, *next; t; t = next) {
-        next = t->next;
-        free(t);
-    }
     percentiles_free(s->percentiles);
     histograms_free(s->histograms);
     for (struct map_link *l = s->by_name.first, *next; l; l = next) {
@@ -59,12 +54,6 @@ void stats_free(struct stats *s)
 }
 
 /* ---------------- registering ---------------- */
-
-static bool is_name_character(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' || c == '/' ||
-           c == '.' || c == '-';
-}
 
 struct stat *stats_find(const struct stats *s, struct str name)
 {
@@ -102,7 +91,7 @@ void stats_remove(struct stats *s, const char *name)
 static struct stat *find_or_add(struct stats *s, char *name, enum kind kind, bool tracked)
 {
     for (char *c = name; tracked && *c; c++)
-        if (!is_name_character(*c)) *c = '_';
+        if (!char_is_alnum_or(*c, "_/.-")) *c = '_';
     struct stat *st = stats_find(s, str_c(name));
     if (!st) return add_stat(s, name, kind, tracked);
     free(name);
@@ -200,29 +189,21 @@ int64_t stat_get(const struct stat *st)
 struct stat_timer *stats_timer(struct stats *s, const char *name, const char *unit)
 {
     struct stat *total = stats_intf(s, "%s_%s_total", name, unit);
-    struct stat_timer *t;
-    HASH_FIND(hh, s->timers_by_name, total->name, total->name_len, t);
+    struct stat_timer *t = (struct stat_timer *)map_find(&s->timers, total->by_name.key);
     if (t) return t;
-    t = xcalloc(1, sizeof(*t));
-    struct buf b = { 0 };
+
+    t = map_add_new(&s->timers, total->by_name.key, sizeof(*t));
+    struct arena a = { 0 };
     t->total = total;
     t->name = (struct str){ total->name, (uint32_t)strlen(name) };
     t->unit = (struct str){ total->name + strlen(name) + 1, (uint32_t)strlen(unit) };
     t->events = stats_intf(s, "%s_events", name);
-    buf_addf(&b, "%s_events_per_sec", name);
-    t->events_per_sec = stats_double(s, buf_cstr(&b));
-    buf_reset(&b);
-    buf_addf(&b, "%s_%s_total_per_sec", name, unit);
-    t->total_per_sec = stats_double(s, buf_cstr(&b));
-    buf_reset(&b);
-    buf_addf(&b, "%s_%s_per_event", name, unit);
-    t->per_event = stats_double(s, buf_cstr(&b));
-    buf_release(&b);
+    t->events_per_sec = stats_double(s, arena_strf(&a, "%s_events_per_sec", name).p);
+    t->total_per_sec = stats_double(s, arena_strf(&a, "%s_%s_total_per_sec", name, unit).p);
+    t->per_event = stats_double(s, arena_strf(&a, "%s_%s_per_event", name, unit).p);
+    arena_release(&a);
     struct stat *const all[] = { t->total, t->events, t->events_per_sec, t->total_per_sec, t->per_event };
     for (size_t i = 0; i < sizeof(all) / sizeof(struct stat *); i++) all[i]->in_timer = true;
-    HASH_ADD_KEYPTR(hh, s->timers_by_name, total->name, total->name_len, t);
-    t->next = s->timers;
-    s->timers = t;
     return t;
 }
 
@@ -230,16 +211,6 @@ void stat_timer_add(struct stat_timer *t, int64_t amount)
 {
     stat_add(t->events, 1);
     stat_add(t->total, amount);
-}
-
-struct stat_percentiles *stats_percentiles(struct stats *s, const char *name)
-{
-    return percentiles_get(&s->percentiles, s, name);
-}
-
-struct stat_histogram *stats_histogram(struct stats *s, const char *name, enum histogram_scale scale)
-{
-    return histogram_get(&s->histograms, name, scale);
 }
 
 /* ---------------- batches ---------------- */

@@ -51,8 +51,7 @@ struct stat {
 };
 
 struct stat_timer {
-    struct stat_timer *next;
-    UT_hash_handle hh; /* by the name of `total`, which holds both name and unit */
+    struct map_link by_name; /* by the name of `total`, which holds both name and unit */
     struct stat *events, *total, *events_per_sec, *total_per_sec, *per_event;
     int64_t last_events, last_total;
     struct str name, unit; /* parts of the name of `total` */
@@ -79,7 +78,7 @@ struct stats {
     struct sorted in_order; /* of the lines in /vars */
     size_t text_bytes;      /* the sum of text_bytes() */
     struct vars_cache vars;
-    struct stat_timer *timers, *timers_by_name;
+    struct map timers;
     struct stat_percentiles *percentiles;
     struct stat_histogram *histograms;
     uint32_t retain;
@@ -89,6 +88,12 @@ struct stats {
     bool is_sampling; /* tick number `ticks` has begun, and is not in the time series yet */
     struct stats_cursor sampled;
 };
+
+/* Computes the stats, which are 0 if nothing was measured, and forgets the values. */
+void percentiles_tick(struct stat_percentiles *list);
+void percentiles_free(struct stat_percentiles *list);
+void histograms_each(struct stat_histogram *list, void (*f)(const struct stat_view *v, void *arg), void *arg);
+void histograms_free(struct stat_histogram *list);
 
 /* NULL if there is none. */
 struct stat *stats_find(const struct stats *s, struct str name);

@@ -1,7 +1,5 @@
 #include "core/base/stats_impl.h"
 
-#include "core/base/histogram.h"
-
 #include <assert.h>
 
 /* ---------------- views ---------------- */
@@ -35,7 +33,7 @@ static void show_to_reader(struct stat *st, void *reader)
 bool stats_each(struct stats *s, struct stats_cursor *c, void (*f)(const struct stat_view *v, void *arg), void *arg)
 {
     if (visit_batch(s, c, BATCH_BYTES, show_to_reader, &(struct reader){ f, arg })) return true;
-    for (struct stat_timer *t = s->timers; t; t = t->next) {
+    for (struct stat_timer *t = (struct stat_timer *)s->timers.last; t; t = (struct stat_timer *)t->by_name.prev) {
         struct stat_view v = { .form = STAT_TIMER, .name = t->name, .unit = t->unit, .tag = &t->tag };
         v.events = stat_get(t->events);
         v.total = stat_get(t->total);

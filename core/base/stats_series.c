@@ -1,7 +1,6 @@
 #include "core/base/stats_impl.h"
 
 #include "core/base/err.h"
-#include "core/base/percentiles.h"
 
 #include <assert.h>
 
@@ -64,7 +63,8 @@ bool stats_tick(struct stats *s, int64_t now_ms)
 {
     if (s->is_sampling) return true;
     double seconds = s->ticks && now_ms > s->last_tick_ms ? (double)(now_ms - s->last_tick_ms) / 1000 : 0;
-    for (struct stat_timer *t = s->timers; t; t = t->next) tick_timer(t, seconds);
+    for (struct stat_timer *t = (struct stat_timer *)s->timers.last; t; t = (struct stat_timer *)t->by_name.prev)
+        tick_timer(t, seconds);
     percentiles_tick(s->percentiles);
     s->last_tick_ms = now_ms;
     s->is_sampling = true;

@@ -43,6 +43,26 @@ static inline bool str_contains(struct str s, const char *part)
     return s.n && memmem(s.p, s.n, part, strlen(part));
 }
 
+/* Whether it is a letter or a digit of ASCII, or one of `others`. */
+static inline bool char_is_alnum_or(char c, const char *others)
+{
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || (c && strchr(others, c));
+}
+
+/* Whether it is not empty, and has only such characters. */
+static inline bool str_is_alnum_or(struct str s, const char *others)
+{
+    for (uint32_t i = 0; i < s.n; i++)
+        if (!char_is_alnum_or(s.p[i], others)) return false;
+    return s.n > 0;
+}
+
+/* Without its first n bytes, which it must have. */
+static inline struct str str_skip(struct str s, uint32_t n)
+{
+    return (struct str){ s.p + n, s.n - n };
+}
+
 /* Compares bytes, as memcmp() does. A prefix sorts before the longer string, and an unset string before "". */
 static inline int str_cmp(struct str a, struct str b)
 {

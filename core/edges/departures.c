@@ -57,17 +57,12 @@ static bool has_only_routed_ports(const struct task *t, struct route_list routes
     return true;
 }
 
-static bool is_part_of_name(char c)
-{
-    return isalnum((unsigned char)c) || c == '-' || c == '_';
-}
-
 static bool has_word(struct str text, struct str word)
 {
     for (uint32_t at = 0; at + word.n <= text.n; at++) {
         if (text.p[at] != word.p[0] || memcmp(text.p + at, word.p, word.n) != 0) continue;
-        bool begins = at == 0 || !is_part_of_name(text.p[at - 1]);
-        if (begins && (at + word.n == text.n || !is_part_of_name(text.p[at + word.n]))) return true;
+        bool begins = at == 0 || !char_is_alnum_or(text.p[at - 1], "-_");
+        if (begins && (at + word.n == text.n || !char_is_alnum_or(text.p[at + word.n], "-_"))) return true;
     }
     return false;
 }

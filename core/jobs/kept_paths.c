@@ -122,9 +122,7 @@ static struct api_task_config *with_storage(const struct api_task_config *task, 
     struct buf json = { 0 };
     json_write(&json, &api_command_task_desc, &command, JSON_PLAIN);
     struct api_task_config *copy = thrift_clone(&api_task_config_desc, task, a);
-    copy->executor_config = ARENA_NEW(a, struct api_executor_config);
-    copy->executor_config->name = COMMAND_EXECUTOR_V2;
-    copy->executor_config->data = long_str(buf_take(&json, a));
+    task_set_executor(copy, COMMAND_EXECUTOR_V2, long_str(buf_take(&json, a)), a);
     return jobspec_check_task(copy, &(struct jobspec_report){ .arena = a }) ? copy : NULL;
 }
 

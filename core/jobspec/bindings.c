@@ -4,18 +4,13 @@
 
 #include <ctype.h>
 
-static struct str skip(struct str text, uint32_t n)
-{
-    return (struct str){ text.p + n, text.n - n };
-}
-
 /* The index of the name whose {{name}} begins the text, or b->n. */
 static uint32_t find_name(const struct bindings *b, struct str text)
 {
     for (uint32_t i = 0; i < b->n; i++) {
         struct str name = b->names[i];
         if (text.n < name.n + 4 || memcmp(text.p + 2, name.p, name.n) != 0) continue;
-        if (str_has_prefix(skip(text, name.n + 2), "}}")) return i;
+        if (str_has_prefix(str_skip(text, name.n + 2), "}}")) return i;
     }
     return b->n;
 }
@@ -27,7 +22,7 @@ static void note_unbound(struct bindings *b, struct str text)
     uint32_t end = 2;
     while (end < text.n && text.p[end] && (isalnum((unsigned char)text.p[end]) || strchr("_-. ", text.p[end]))) end++;
     struct str name = str_trim((struct str){ text.p + 2, end - 2 });
-    if (!name.n || !str_has_prefix(skip(text, end), "}}")) return;
+    if (!name.n || !str_has_prefix(str_skip(text, end), "}}")) return;
     if (name.p[0] == '.' || name.p[0] == '-' || memchr(name.p, ' ', name.n)) return;
     if (str_has_prefix(name, "thermos.") || str_has_prefix(name, "mesos.")) return;
     b->unbound = arena_str(b->arena, (struct str){ text.p, end + 2 });
@@ -76,8 +71,8 @@ static struct str replace_all(struct bindings *b, struct str text, bool in_json)
     struct buf out = { 0 };
     for (; braces; braces = memmem(text.p, text.n, "{{", 2)) {
         buf_add(&out, text.p, (size_t)(braces - text.p));
-        text = skip(text, (uint32_t)(braces - text.p));
-        text = skip(text, replace_one(b, &out, text, in_json));
+        text = str_skip(text, (uint32_t)(braces - text.p));
+        text = str_skip(text, replace_one(b, &out, text, in_json));
     }
     buf_add_str(&out, text);
     return buf_take(&out, b->arena);

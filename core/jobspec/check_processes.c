@@ -119,18 +119,10 @@ static bool check_process(struct checked_task *t, const char *where, const struc
 
 /* ---- sidecars ---- */
 
-/* It becomes part of a Mesos task id and of a path. */
-static bool sidecar_name_valid(struct str name)
-{
-    for (uint32_t i = 0; i < name.n; i++)
-        if (!isalnum((unsigned char)name.p[i]) && name.p[i] != '_' && name.p[i] != '-') return false;
-    return name.n && name.n <= LIMIT_SIDECAR_NAME_BYTES;
-}
-
 static bool check_sidecar(struct checked_task *t, const struct api_sidecar *s)
 {
     struct jobspec_report *r = t->report;
-    if (!sidecar_name_valid(s->name))
+    if (!str_is_alnum_or(s->name, "_-") || s->name.n > LIMIT_SIDECAR_NAME_BYTES)
         return report_error(r, NULL, "sidecars: a name must have 1 to %d letters, digits, '_' and '-' (got %s)",
                             LIMIT_SIDECAR_NAME_BYTES, report_quote(r, s->name));
     const char *where = arena_strf(r->arena, "sidecar \"%s\": ", s->name.p).p;

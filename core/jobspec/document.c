@@ -49,20 +49,12 @@ bool jobspec_yaml_keeps_text(const struct yaml_path *at)
 
 /* ---- the application ---- */
 
-static struct api_job_key split_key(struct str text)
-{
-    struct api_job_key key = { .role = str_cut(&text, '/') };
-    key.environment = str_cut(&text, '/');
-    key.name = text;
-    return key;
-}
-
 /* An anchor may have the form of a key, as the image ghcr.io/org/app does. The jobs then use its value, and none has
  * its role and environment. */
 static bool is_only_anchor(const struct node *application, const struct node *jobs)
 {
     struct str text = application->string;
-    size_t prefix = text.n - split_key(text).name.n;
+    size_t prefix = text.n - job_key_split(text).name.n;
     for (const struct node *job = jobs->first; job; job = job->next) {
         const struct node *key = node_member(job, "job");
         if (key && key->string.n && memmem(key->string.p, key->string.n, text.p, prefix)) return false;
@@ -79,7 +71,7 @@ const struct node *jobspec_application(const struct node *root)
     if (!n || n->kind != NODE_STRING || !jobs || jobs->kind != NODE_ARRAY) return NULL;
 
     /* A name that is still unbound counts, so that it is reported. An image with a tag, or a path, does not. */
-    struct api_job_key key = split_key(n->string);
+    struct api_job_key key = job_key_split(n->string);
     const struct str parts[] = { key.role, key.environment, key.name };
     for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
         struct str rest = parts[i], name;
@@ -91,7 +83,7 @@ const struct node *jobspec_application(const struct node *root)
 struct api_release_request *jobspec_begin_release(const struct node *application, const struct bindings *b,
                                                   struct jobspec_report *report)
 {
-    struct api_job_key key = split_key(application->string);
+    struct api_job_key key = job_key_split(application->string);
     if (!job_key_valid(&key))
         report_error(report, application, "field \"application\" must be ROLE/ENV/NAME (got %s)",
                      report_quote(report, application->string));

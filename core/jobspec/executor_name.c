@@ -109,22 +109,15 @@ const char *jobspec_name_executor(struct api_task_config *task, struct arena *a)
     if (!needs_executor && !executor_runs_command(given)) return field;
 
     /* The given one may be shared with a stored config. */
-    task->executor_config = ARENA_NEW(a, struct api_executor_config);
-    task->executor_config->name = field ? COMMAND_EXECUTOR_V2 : COMMAND_EXECUTOR;
-    task->executor_config->data = given ? given->data : long_str(ENTRYPOINT_ONLY_DATA);
+    struct long_str data = given ? given->data : long_str(ENTRYPOINT_ONLY_DATA);
+    task_set_executor(task, field ? COMMAND_EXECUTOR_V2 : COMMAND_EXECUTOR, data, a);
     return field;
-}
-
-static void set_extended_data(struct api_task_config *task, struct str data, struct arena *a)
-{
-    task->executor_config = ARENA_NEW(a, struct api_executor_config);
-    *task->executor_config = (struct api_executor_config){ COMMAND_EXECUTOR_V2, long_str(data) };
 }
 
 void jobspec_extend_bare_docker(struct api_task_config *task, struct arena *a)
 {
     if (!task->executor_config && task->container && task->container->docker)
-        set_extended_data(task, ENTRYPOINT_ONLY_DATA, a);
+        task_set_executor(task, COMMAND_EXECUTOR_V2, long_str(ENTRYPOINT_ONLY_DATA), a);
 }
 
 void jobspec_extend_image_check(struct api_task_config *task, struct arena *a)
@@ -138,7 +131,8 @@ void jobspec_extend_image_check(struct api_task_config *task, struct arena *a)
 
     /* The name follows from the data, and an empty list of sidecars is enough for that. */
     struct str object = str_trim(executor_data(task->executor_config, a));
-    set_extended_data(task, arena_strf(a, "%.*s,\"sidecars\":[]}", (int)object.n - 1, object.p), a);
+    struct str data = arena_strf(a, "%.*s,\"sidecars\":[]}", (int)object.n - 1, object.p);
+    task_set_executor(task, COMMAND_EXECUTOR_V2, long_str(data), a);
     group_add_overhead(task, launch_command(plan), 1, a);
 }
 

@@ -47,6 +47,7 @@ struct field_type {
     /* Appends JSON, or nothing if a job file cannot have this value. */
     void (*format)(const struct field *f, struct scalar value, struct buf *out);
     bool is_numeric;
+    bool is_object; /* from_json() gets no other kind of value */
 
     void (*from_json)(struct draft *d, const struct field *f, const struct node *n);
     /* Appends JSON, or nothing if the file does not need the field. NULL for a field that is never exported. */

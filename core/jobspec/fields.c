@@ -67,11 +67,14 @@ static bool is_default(const struct field *f, struct scalar value)
 
 void field_read(struct draft *d, const struct field *f, const struct node *n)
 {
-    const char *at, *why;
     bool is_given = n != NULL;
-    if (!n && f->with_routes && task_has_routes(d->task)) n = node_parse(str_c(f->with_routes), d->arena, &at, &why);
-    if (!n && f->initial) n = node_parse(str_c(f->initial), d->arena, &at, &why);
+    if (!n && f->with_routes && task_has_routes(d->task)) n = node_read(str_c(f->with_routes), d->arena);
+    if (!n && f->initial) n = node_read(str_c(f->initial), d->arena);
     if (!n) return;
+    if (f->type->is_object && n->kind != NODE_OBJECT) {
+        report_mismatch(d, f, n, f->type->expected);
+        return;
+    }
 
     struct scalar value;
     bool stores_default = !f->metadata && !f->needs_0_4; /* it would change every job that an older release stored */

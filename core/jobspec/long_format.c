@@ -13,8 +13,7 @@ struct str executor_data_from_json(struct str executor, struct str json, struct 
 
 const struct node *executor_data_tree(struct str data, struct arena *a)
 {
-    const char *at, *why;
-    const struct node *root = data.n <= LIMIT_JOB_COMPARED_BYTES ? node_parse(data, a, &at, &why) : NULL;
+    const struct node *root = data.n <= LIMIT_JOB_COMPARED_BYTES ? node_read(data, a) : NULL;
     return root && root->kind == NODE_OBJECT && !node_next_repeated(root, NULL) ? root : NULL;
 }
 
@@ -98,9 +97,7 @@ void long_format_write(struct buf *out, const struct api_job_configuration *job,
     task.has_production = false; /* follows from the tier */
     shown.task_config = &task;
     if (task_is_extended(&task)) { /* the name follows from the fields */
-        task.executor_config = ARENA_NEW(a, struct api_executor_config);
-        *task.executor_config =
-            (struct api_executor_config){ COMMAND_EXECUTOR, job->task_config->executor_config->data };
+        task_set_executor(&task, COMMAND_EXECUTOR, task.executor_config->data, a);
     }
     struct buf json = { 0 };
     json_write(&json, &api_job_configuration_desc, &shown, JSON_PLAIN);
@@ -110,10 +107,9 @@ void long_format_write(struct buf *out, const struct api_job_configuration *job,
     const struct api_executor_config *e = task.executor_config;
     struct str given = executor_data(e, a);
     if (e && executor_data_tree(given, a) && str_eq(given, executor_data_from_json(e->name, given, a))) {
-        const char *at, *why;
-        const struct node *data = executor_field(node_parse(text, a, &at, &why), "data");
+        const struct node *data = executor_field(node_read(text, a), "data");
         struct str inlined = data ? replace_part(text, data->source, given, a) : text;
-        if (node_parse(inlined, a, &at, &why)) text = inlined; /* it may now be nested too deeply */
+        if (node_read(inlined, a)) text = inlined; /* it may now be nested too deeply */
     }
     buf_add_str(out, text);
 }

@@ -71,8 +71,7 @@ static void add_optional_number(struct buf *out, const char *name, bool is_set, 
 
 static void add_health_check(struct buf *out, const struct api_health_check *h)
 {
-    json_add_name(out, STR("healthCheck"));
-    buf_addc(out, '{');
+    json_begin_object_field(out, "healthCheck");
     add_optional_number(out, "intervalSecs", h->has_interval_secs, h->interval_secs);
     add_optional_number(out, "timeoutSecs", h->has_timeout_secs, h->timeout_secs);
     add_optional_number(out, "gracePeriodSecs", h->has_grace_period_secs, h->grace_period_secs);
@@ -124,8 +123,7 @@ static struct str encode_command(const struct draft *d)
     buf_addc(&out, '{');
     if (c->command.p) json_add_string_field(&out, "command", c->command);
     if (c->has_environment) {
-        json_add_name(&out, STR("environment"));
-        buf_addc(&out, '{');
+        json_begin_object_field(&out, "environment");
         json_add_map_fields(&out, c->environment_keys, c->environment, c->n_environment);
         buf_addc(&out, '}');
     }
@@ -238,10 +236,8 @@ void short_format_read(struct draft *d, const struct node *object)
 
     /* An image of the Docker containerizer needs no executor by itself, and earlier releases store it without one. */
     struct str data = encode_command(d);
-    if (d->command->command.p || !given_field(object, "docker") || !str_eq(data, ENTRYPOINT_ONLY_DATA)) {
-        d->task->executor_config = ARENA_NEW(d->arena, struct api_executor_config);
-        *d->task->executor_config = (struct api_executor_config){ COMMAND_EXECUTOR, long_str(data) };
-    }
+    if (d->command->command.p || !given_field(object, "docker") || !str_eq(data, ENTRYPOINT_ONLY_DATA))
+        task_set_executor(d->task, COMMAND_EXECUTOR, long_str(data), d->arena);
     jobspec_name_executor(d->task, d->arena);
     group_add_overhead(d->task, d->command, 1, d->arena);
 }

@@ -9,9 +9,7 @@
 void *draft_grow(struct arena *a, void *array, uint32_t count, size_t size)
 {
     if (count & (count - 1)) return array;
-    void *larger = arena_alloc(a, (count ? 2 * (size_t)count : 1) * size);
-    if (count) memcpy(larger, array, count * size);
-    return larger;
+    return arena_extend(a, array, count * size, (count ? 2 * (size_t)count : 1) * size);
 }
 
 static double scale_of(const struct field *f)
@@ -141,12 +139,10 @@ void field_store(struct draft *d, const struct field *f, struct scalar value)
         tenum_value(type->en, value.text, at);
     else if (type->type == TT_BOOL)
         *(bool *)at = units != 0;
-    else if (type->type == TT_I32)
-        *(int32_t *)at = (int32_t)llround(units);
-    else if (type->type == TT_I64)
-        *(int64_t *)at = llround(units);
-    else
+    else if (type->type == TT_DOUBLE)
         *(double *)at = units;
+    else
+        (void)tvalue_set_integer(type, at, llround(units));
 }
 
 bool field_is_set(const struct draft *d, const struct field *f)
@@ -176,14 +172,10 @@ bool field_load(const struct draft *d, const struct field *f, struct scalar *ret
         ret->text = tvalue_str(type, at, d->arena);
     else if (type->en)
         ret->text = str_c(tenum_name(type->en, *(const int32_t *)at));
-    else if (type->type == TT_BOOL)
-        ret->number = *(const bool *)at;
-    else if (type->type == TT_I32)
-        ret->number = *(const int32_t *)at;
-    else if (type->type == TT_I64)
-        ret->number = (double)*(const int64_t *)at;
-    else
+    else if (type->type == TT_DOUBLE)
         ret->number = *(const double *)at;
+    else
+        ret->number = (double)tvalue_integer(type, at);
     ret->number /= scale_of(f);
     return isfinite(ret->number);
 }

@@ -83,11 +83,7 @@ static void read_file(struct draft *d, const struct node *entry)
 
 static void read_files(struct draft *d, const struct field *f, const struct node *n)
 {
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, f->type->expected);
-        return;
-    }
-
+    (void)f;
     /* Counted first, so that no file is opened in vain. */
     const struct node **entries = entries_by_name(d, n);
     uint32_t count = 0;
@@ -116,4 +112,4 @@ static void write_files(const struct draft *d, const struct field *f, struct buf
 }
 
 const struct field_type field_type_files = { "an object such as {\"app.conf\": {\"from\": \"app.conf\"}}",
-                                             .from_json = read_files, .to_json = write_files };
+                                             .is_object = true, .from_json = read_files, .to_json = write_files };

@@ -9,11 +9,6 @@ bool has_check_headers(const struct draft *d, const struct field *f)
 
 static void read_headers(struct draft *d, const struct field *f, const struct node *n)
 {
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, "an object such as {\"Host\": \"shop.example.com\"}");
-        return;
-    }
-
     const struct api_health_check *check = d->command->health_check;
     if (!check->http || !check->http->path.p || check_runs_command(check)) {
         report_error(d->report, n,
@@ -26,4 +21,5 @@ static void read_headers(struct draft *d, const struct field *f, const struct no
     if (rule) report_error(d->report, n, "field \"health.headers\" %s", rule);
 }
 
-const struct field_type field_type_headers = { .from_json = read_headers, .to_json = write_map };
+const struct field_type field_type_headers = { "an object such as {\"Host\": \"shop.example.com\"}", .is_object = true,
+                                               .from_json = read_headers, .to_json = write_map };

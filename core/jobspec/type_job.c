@@ -20,11 +20,9 @@ static void read_key(struct draft *d, const struct field *f, const struct node *
     for (uint32_t i = 0; i < rest.n; i++) slashes += rest.p[i] == '/';
     if (slashes == 3) d->cluster = arena_str(d->arena, str_cut(&rest, '/'));
 
-    struct api_job_key *key = d->job->key = ARENA_NEW(d->arena, struct api_job_key);
-    key->role = arena_str(d->arena, str_cut(&rest, '/'));
-    key->environment = arena_str(d->arena, str_cut(&rest, '/'));
-    key->name = arena_str(d->arena, rest);
-    if (!job_key_valid(key) || (slashes == 3 && !d->cluster.n)) report_mismatch(d, f, n, f->type->expected);
+    struct api_job_key key = job_key_split(rest);
+    d->job->key = thrift_clone(&api_job_key_desc, &key, d->arena);
+    if (!job_key_valid(&key) || (slashes == 3 && !d->cluster.n)) report_mismatch(d, f, n, f->type->expected);
 }
 
 static void write_key(const struct draft *d, const struct field *f, struct buf *out)
@@ -123,8 +121,7 @@ static void read_pause(struct draft *d, const struct field *f, const struct node
 
     struct api_job_update_strategy *strategy = d->settings->update_strategy;
     if (strategy) {
-        strategy->var_batch_strategy->has_autopause_after_batch = true;
-        strategy->var_batch_strategy->autopause_after_batch = true;
+        THRIFT_SET(strategy->var_batch_strategy, autopause_after_batch, true);
         return;
     }
 

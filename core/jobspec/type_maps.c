@@ -16,11 +16,6 @@ struct str read_map_value(struct draft *d, const struct field *f, const struct n
 
 static void read_map(struct draft *d, const struct field *f, const struct node *n)
 {
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, EXPECTED_MAP);
-        return;
-    }
-
     struct str *keys = ARENA_ARRAY(d->arena, struct str, node_count(n));
     struct str *values = ARENA_ARRAY(d->arena, struct str, node_count(n));
     uint32_t count = 0;
@@ -53,7 +48,8 @@ void write_map(const struct draft *d, const struct field *f, struct buf *out)
     buf_addc(out, '}');
 }
 
-const struct field_type field_type_map = { .from_json = read_map, .to_json = write_map };
+const struct field_type field_type_map = { EXPECTED_MAP, .is_object = true, .from_json = read_map,
+                                           .to_json = write_map };
 
 void read_sorted_map(struct draft *d, const struct field *f, const struct node *n)
 {
@@ -72,25 +68,13 @@ void read_sorted_map(struct draft *d, const struct field *f, const struct node *
 
 /* ---- data.mounts ---- */
 
-static void read_mounts(struct draft *d, const struct field *f, const struct node *n)
-{
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, "an object such as {\"uploads\": \"/srv/uploads\"}");
-        return;
-    }
-    read_sorted_map(d, f, n);
-}
-
-const struct field_type field_type_mounts = { .from_json = read_mounts, .to_json = write_map };
+const struct field_type field_type_mounts = { "an object such as {\"uploads\": \"/srv/uploads\"}", .is_object = true,
+                                              .from_json = read_sorted_map, .to_json = write_map };
 
 /* ---- metadata ---- */
 
 static void read_metadata(struct draft *d, const struct field *f, const struct node *n)
 {
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, EXPECTED_MAP);
-        return;
-    }
     d->task->has_metadata = true;
     for (const struct node *entry = n->first; entry; entry = entry->next)
         draft_add_metadata(d, entry->name, read_map_value(d, f, entry));
@@ -114,4 +98,5 @@ static void write_metadata(const struct draft *d, const struct field *f, struct 
     buf_addc(out, '}');
 }
 
-const struct field_type field_type_metadata = { .from_json = read_metadata, .to_json = write_metadata };
+const struct field_type field_type_metadata = { EXPECTED_MAP, .is_object = true, .from_json = read_metadata,
+                                                .to_json = write_metadata };

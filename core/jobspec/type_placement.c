@@ -51,10 +51,6 @@ static void read_constraint(struct draft *d, const struct field *f, const struct
 
 static void read_constraints(struct draft *d, const struct field *f, const struct node *n)
 {
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, f->type->expected);
-        return;
-    }
     for (const struct node *entry = n->first; entry; entry = entry->next) read_constraint(d, f, entry);
 }
 
@@ -63,10 +59,7 @@ static void write_values(const struct draft *d, struct str attribute, const stru
 {
     json_add_name(out, arena_strf(d->arena, "%s%.*s", wanted->negated ? "not " : "", STR_ARG(attribute)));
     if (wanted->n_values != 1) buf_addc(out, '[');
-    for (uint32_t i = 0; i < wanted->n_values; i++) {
-        json_add_separator(out);
-        text_json_string(out, wanted->values[i], false);
-    }
+    for (uint32_t i = 0; i < wanted->n_values; i++) json_add_string_element(out, wanted->values[i]);
     if (wanted->n_values != 1) buf_addc(out, ']');
 }
 
@@ -86,16 +79,13 @@ static void write_constraints(const struct draft *d, const struct field *f, stru
 }
 
 const struct field_type field_type_constraints = { "an object such as {\"rack\": [\"a\", \"b\"], \"per host\": 1}",
-                                                   .from_json = read_constraints, .to_json = write_constraints };
+                                                   .is_object = true, .from_json = read_constraints,
+                                                   .to_json = write_constraints };
 
 /* ---- preferences: the metadata entry aurora.prefer.ATTRIBUTE is "a,b" or "!a,b" ---- */
 
 static void read_preferences(struct draft *d, const struct field *f, const struct node *n)
 {
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, f->type->expected);
-        return;
-    }
     for (const struct node *entry = n->first; entry; entry = entry->next) {
         struct str attribute = entry->name;
         struct buf stored = { 0 };
@@ -140,6 +130,7 @@ static void write_preferences(const struct draft *d, const struct field *f, stru
 
 const struct field_type field_type_preferences = {
     "an object such as {\"disk\": [\"ssd\", \"nvme\"], \"not rack\": \"a\"}",
+    .is_object = true,
     .from_json = read_preferences,
     .to_json = write_preferences,
 };

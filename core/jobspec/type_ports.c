@@ -109,8 +109,7 @@ static void write_ports(const struct draft *d, const struct field *f, struct buf
         struct str name = d->task->resources[i].named_port;
         if (!name.p) continue;
         if (!has_details) {
-            json_add_separator(out);
-            text_json_string(out, name, false);
+            json_add_string_element(out, name);
             continue;
         }
 

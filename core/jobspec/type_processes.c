@@ -26,10 +26,7 @@ static void write_arguments(const struct draft *d, const struct field *f, struct
     struct slot_ref slot = field_locate(d, f, false);
     const struct str *words = *tfield_array(slot.field, slot.owner);
     buf_addc(out, '[');
-    for (uint32_t i = 0; i < *tfield_count(slot.field, slot.owner); i++) {
-        json_add_separator(out);
-        text_json_string(out, words[i], false);
-    }
+    for (uint32_t i = 0; i < *tfield_count(slot.field, slot.owner); i++) json_add_string_element(out, words[i]);
     buf_addc(out, ']');
 }
 
@@ -150,10 +147,7 @@ static void read_sidecar(struct draft *d, const struct node *entry)
 
 static void read_sidecars(struct draft *d, const struct field *f, const struct node *n)
 {
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, f->type->expected);
-        return;
-    }
+    (void)f;
     if (node_count(n) > LIMIT_TASK_SIDECARS)
         report_error(d->report, n, "field \"sidecars\" must have at most %d entries (got %u)", LIMIT_TASK_SIDECARS,
                      node_count(n));
@@ -190,4 +184,5 @@ static void write_sidecars(const struct draft *d, const struct field *f, struct 
 }
 
 const struct field_type field_type_sidecars = { "an object such as {\"shipper\": {\"command\": \"...\"}}",
-                                                .from_json = read_sidecars, .to_json = write_sidecars };
+                                                .is_object = true, .from_json = read_sidecars,
+                                                .to_json = write_sidecars };

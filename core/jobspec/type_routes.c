@@ -12,17 +12,10 @@ static const struct field password_field = { .name = "routes.password" };
 
 /* ---- the rest of the job ---- */
 
-static bool has_port(const struct api_task_config *task, struct str name)
-{
-    for (uint32_t i = 0; i < task->n_resources; i++)
-        if (str_eq(task->resources[i].named_port, name)) return true;
-    return false;
-}
-
 /* `http`, or else the only port. Unset if there is neither. */
 static struct str default_port(const struct api_task_config *task)
 {
-    if (has_port(task, STR("http"))) return STR("http");
+    if (task_config_has_port(task, STR("http"))) return STR("http");
 
     struct str only = { 0 };
     for (uint32_t i = 0; i < task->n_resources; i++) {
@@ -41,7 +34,7 @@ static const char *error_in_job(const struct api_route *route, const struct api_
         return "the name of a secret must consist of letters, digits and \"_-.\" and not start with a dot";
     if (route->redirect.p) return NULL;
 
-    if (!has_port(task, route->port)) return "\"port\" must be the name of one of \"ports\"";
+    if (!task_config_has_port(task, route->port)) return "\"port\" must be the name of one of \"ports\"";
     for (uint32_t i = 0; i < command->n_ports; i++)
         if (str_eq(command->ports[i].name, route->port) && str_eq(command->ports[i].protocol, STR("udp")))
             return "its port is UDP, but edges connect with TCP";

@@ -228,8 +228,7 @@ static void write_volumes(const struct draft *d, const struct field *f, struct b
     buf_addc(out, '[');
     for (uint32_t i = 0; i < (container ? container->n_volumes : d->command->n_volumes); i++) {
         const struct api_volume *volume = container ? &container->volumes[i] : &d->command->volumes[i];
-        json_add_separator(out);
-        buf_addc(out, '{');
+        json_begin_object_element(out);
         json_add_string_field(out, "host", volume->host_path);
         json_add_string_field(out, "container", volume->container_path);
         json_add_string_field(out, "mode", volume->mode == API_MODE_RW ? STR("rw") : STR("ro"));
@@ -264,8 +263,7 @@ static void write_parameters(const struct draft *d, const struct field *f, struc
     buf_addc(out, '[');
     for (uint32_t i = 0; i < docker->n_parameters; i++) {
         const struct api_docker_parameter *p = &docker->parameters[i];
-        json_add_separator(out);
-        text_json_string(out, arena_strf(d->arena, "%.*s=%.*s", STR_ARG(p->name), STR_ARG(p->value)), false);
+        json_add_string_element(out, arena_strf(d->arena, "%.*s=%.*s", STR_ARG(p->name), STR_ARG(p->value)));
     }
     buf_addc(out, ']');
 }

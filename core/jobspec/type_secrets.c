@@ -4,10 +4,6 @@
 
 static void read_secrets(struct draft *d, const struct field *f, const struct node *n)
 {
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, f->type->expected);
-        return;
-    }
     for (const struct node *entry = n->first; entry; entry = entry->next)
         draft_add_metadata(d, arena_strf(d->arena, SECRET_OPTION_PREFIX "%.*s", STR_ARG(entry->name)),
                            read_word(d, f, entry));
@@ -25,8 +21,8 @@ static void write_secrets(const struct draft *d, const struct field *f, struct b
     buf_addc(out, '}');
 }
 
-const struct field_type field_type_secrets = { "an object such as {\"DB_PASSWORD\": \"db\"}", .from_json = read_secrets,
-                                               .to_json = write_secrets };
+const struct field_type field_type_secrets = { "an object such as {\"DB_PASSWORD\": \"db\"}", .is_object = true,
+                                               .from_json = read_secrets, .to_json = write_secrets };
 
 bool metadata_is_secret(const struct api_metadata *m)
 {

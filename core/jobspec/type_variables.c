@@ -41,10 +41,6 @@ static void read_variable(struct draft *d, const struct field *f, const struct n
 
 static void read_env(struct draft *d, const struct field *f, const struct node *n)
 {
-    if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, f->type->expected);
-        return;
-    }
     d->command->has_environment = true;
     for (const struct node *entry = n->first; entry; entry = entry->next)
         if (!entry->is_repeated) read_variable(d, f, entry);
@@ -67,8 +63,8 @@ static void write_env(const struct draft *d, const struct field *f, struct buf *
     buf_addc(out, '}');
 }
 
-const struct field_type field_type_env = { "an object such as {\"name\": \"value\"}", .from_json = read_env,
-                                           .to_json = write_env };
+const struct field_type field_type_env = { "an object such as {\"name\": \"value\"}", .is_object = true,
+                                           .from_json = read_env, .to_json = write_env };
 
 bool has_env_templates(const struct draft *d, const struct field *f)
 {

@@ -15,8 +15,7 @@ static struct str write_compact(const struct api_job_configuration *job, enum jo
 
 const struct node *jobspec_tree(const struct api_job_configuration *job, enum jobspec_format format, struct arena *a)
 {
-    const char *at, *why;
-    return node_parse(write_compact(job, format, a), a, &at, &why);
+    return node_read(write_compact(job, format, a), a);
 }
 
 static bool reads_back(const struct node *root, const struct api_job_configuration *job, enum jobspec_format format)

@@ -27,14 +27,6 @@ int json_file_error(const struct json_file *f, const struct node *n, const char 
     return ERR_INVALID;
 }
 
-static void emit_warning(const struct json_file *f, const char *message)
-{
-    if (f->warn)
-        f->warn(message);
-    else
-        log_settings_warning(message);
-}
-
 void json_file_warning(const struct json_file *f, const struct node *n, const char *fmt, ...)
 {
     struct buf message = { 0 };
@@ -42,7 +34,7 @@ void json_file_warning(const struct json_file *f, const struct node *n, const ch
     va_start(ap, fmt);
     format_message(&message, f, n, fmt, ap);
     va_end(ap);
-    emit_warning(f, buf_cstr(&message));
+    (f->warn ? f->warn : log_settings_warning)(buf_cstr(&message));
     buf_release(&message);
 }
 

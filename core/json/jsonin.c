@@ -5,6 +5,7 @@
 #include "core/base/text.h"
 
 #include <assert.h>
+#include <ctype.h>
 
 static size_t left(const struct jsonin *in)
 {
@@ -48,26 +49,13 @@ void jsonin_skip_comments(struct jsonin *in)
     }
 }
 
-static bool hex(uint8_t c, uint32_t *digit)
-{
-    if (c >= '0' && c <= '9')
-        *digit = c - '0';
-    else if (c >= 'a' && c <= 'f')
-        *digit = c - 'a' + 10u;
-    else if (c >= 'A' && c <= 'F')
-        *digit = c - 'A' + 10u;
-    else
-        return false;
-    return true;
-}
-
 /* The four hex digits of an escape. */
 static bool hex4(const uint8_t *p, uint32_t *ret)
 {
-    uint32_t v = 0, digit;
+    uint32_t v = 0;
     for (int i = 0; i < 4; i++) {
-        if (!hex(p[i], &digit)) return false;
-        v = v << 4 | digit;
+        if (!isxdigit(p[i])) return false;
+        v = v << 4 | (isdigit(p[i]) ? p[i] - '0' : tolower(p[i]) - 'a' + 10);
     }
     *ret = v;
     return true;

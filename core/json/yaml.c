@@ -367,8 +367,7 @@ bool yaml_to_json(struct yaml_reader *r, struct str yaml, struct json_text *ret)
     const struct value *root = check_directives(t) ? read_documents(t) : NULL;
     bool ok = root && write_value(t, root, 0) && spend(t, root, 0);
     if (ok) {
-        struct yaml_place *places = ARENA_ARRAY(r->arena, struct yaml_place, t->n_places);
-        memcpy(places, t->places, t->n_places * sizeof(*places));
+        struct yaml_place *places = ARENA_EXTEND(r->arena, t->places, t->n_places, 0);
         *ret = (struct json_text){ arena_str(r->arena, str_c(buf_cstr(&t->json))), places, t->n_places };
     }
 
@@ -380,11 +379,6 @@ bool yaml_to_json(struct yaml_reader *r, struct str yaml, struct json_text *ret)
     free(t->places);
     free(t);
     return ok;
-}
-
-static bool begins_with(struct str text, const char *prefix)
-{
-    return text.n >= strlen(prefix) && memcmp(text.p, prefix, strlen(prefix)) == 0;
 }
 
 /* Whether the text begins with a name, a colon and a space. `also` has the characters of a name besides letters and
@@ -415,17 +409,17 @@ bool yaml_is_likely(struct str text)
     text = skip_to_content(text, "");
 
     /* Flow style differs from JSON by a first name without quotes, or by an anchor. */
-    if (begins_with(text, "{") || begins_with(text, "[")) {
+    if (str_has_prefix(text, "{") || str_has_prefix(text, "[")) {
         text = skip_to_content(text, "{[");
-        return begins_with_field(text, "_-$.<") || begins_with(text, "&");
+        return begins_with_field(text, "_-$.<") || str_has_prefix(text, "&");
     }
 
     struct str line = str_trim(str_cut(&text, '\n'));
-    if (begins_with(line, "---") || begins_with(line, "- ") || str_eq(line, STR("-"))) return true;
-    if (begins_with(line, "%YAML") || begins_with(line, "%TAG") || begins_with(line, "&")) return true;
+    if (str_has_prefix(line, "---") || str_has_prefix(line, "- ") || str_eq(line, STR("-"))) return true;
+    if (str_has_prefix(line, "%YAML") || str_has_prefix(line, "%TAG") || str_has_prefix(line, "&")) return true;
 
     /* These lines of Python look like fields. */
-    if (begins_with(line, "try:") || begins_with(line, "\"\"\"") || begins_with(line, "'''")) return false;
+    if (str_has_prefix(line, "try:") || str_has_prefix(line, "\"\"\"") || str_has_prefix(line, "'''")) return false;
     return begins_with_field(line, "_-$.<\"'");
 }
 

@@ -65,8 +65,7 @@ static void flush_removals(struct step *st)
     struct arena *a = &st->update->arena;
     struct api_remove_tasks *op = ARENA_NEW(a, struct api_remove_tasks);
     *op = (struct api_remove_tasks){ .has_task_ids = true, .n_task_ids = st->n_removed };
-    op->task_ids = ARENA_ARRAY(a, struct str, st->n_removed);
-    memcpy(op->task_ids, st->removed, st->n_removed * sizeof *op->task_ids);
+    op->task_ids = ARENA_EXTEND(a, st->removed, st->n_removed, 0);
     st->n_removed = 0;
     add_op(st->update)->remove_tasks = op;
 }
@@ -197,8 +196,7 @@ void step_record(struct step *st, const struct api_op *op)
 void step_prepare(struct step *st, const struct api_op *op, bool last)
 {
     assert(!st->update->prepare);
-    struct api_op *copy = ARENA_COPY(&st->update->arena, op);
-    st->update->prepare = copy;
+    st->update->prepare = ARENA_COPY(&st->update->arena, op);
     st->update->prepares_last = last;
 }
 

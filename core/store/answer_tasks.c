@@ -1,6 +1,7 @@
 #include "core/store/answer_tasks.h"
 
 #include "core/store/task.h"
+#include "core/thrift/command_task.h"
 
 struct api_scheduled_task *task_without_data(const struct task *t, struct arena *a)
 {
@@ -10,8 +11,7 @@ struct api_scheduled_task *task_without_data(const struct task *t, struct arena 
     if (!stored->executor_config) return task;
 
     struct api_task_config *copy = ARENA_COPY(a, stored);
-    copy->executor_config = ARENA_NEW(a, struct api_executor_config);
-    copy->executor_config->name = stored->executor_config->name;
+    task_set_executor(copy, stored->executor_config->name, (struct long_str){ 0 }, a);
     task->assigned_task->task = copy;
     return task;
 }

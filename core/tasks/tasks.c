@@ -18,12 +18,6 @@
 
 /* ---------------- ids ---------------- */
 
-static char id_char(char c)
-{
-    bool ok = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' || c == '-';
-    return ok ? c : '-';
-}
-
 /* role-environment-name-instance-UUID, with '-' in place of any character that Mesos might not accept. The id is
  * checked against the store because a leader with the seed of an earlier one would draw the same ids. */
 static void add_id_prefix(struct buf *b, const struct api_job_key *k, int32_t instance)
@@ -33,7 +27,8 @@ static void add_id_prefix(struct buf *b, const struct api_job_key *k, int32_t in
         buf_add_str(b, names[i]);
         buf_addc(b, '-');
     }
-    for (size_t i = 0; i < b->len; i++) b->data[i] = (uint8_t)id_char((char)b->data[i]);
+    for (size_t i = 0; i < b->len; i++)
+        if (!char_is_alnum_or((char)b->data[i], "_-")) b->data[i] = '-';
     text_i64(b, instance);
     buf_addc(b, '-');
 }

@@ -60,13 +60,6 @@ static const char *wrong_secs(const char *field, double secs, bool allow_zero, s
     return arena_strf(a, "%s must be %s and at most 86400 (got %g)", field, least, secs).p;
 }
 
-static bool is_header_name(struct str name)
-{
-    for (uint32_t i = 0; i < name.n; i++)
-        if (!isalnum((unsigned char)name.p[i]) && name.p[i] != '-' && name.p[i] != '_') return false;
-    return name.n > 0;
-}
-
 static bool is_header_value(struct str value)
 {
     for (uint32_t i = 0; i < value.n; i++)
@@ -114,7 +107,7 @@ const char *http_check_headers_problem(const struct api_http_check *http, struct
 
     for (uint32_t i = 0; i < http->n_headers; i++) {
         struct str name = http->headers_keys[i];
-        if (!is_header_name(name))
+        if (!str_is_alnum_or(name, "-_"))
             return arena_strf(a, "must have names of letters, digits, - and _ (got %s)", log_value(name).text).p;
         if (http_check_find_header(http, name) != (int)i)
             return arena_strf(a, "must have %.*s only once", STR_ARG(name)).p;
@@ -273,4 +266,10 @@ struct str command_task_port_variable(struct str name, struct arena *a)
     for (uint32_t i = 0; i < variable.n; i++)
         if (!isalnum((unsigned char)variable.p[i])) ((char *)variable.p)[i] = '_';
     return variable;
+}
+
+void task_set_executor(struct api_task_config *task, struct str name, struct long_str data, struct arena *a)
+{
+    task->executor_config = ARENA_NEW(a, struct api_executor_config);
+    *task->executor_config = (struct api_executor_config){ name, data };
 }

@@ -85,4 +85,7 @@ int http_check_find_header(const struct api_http_check *http, struct str name);
 /* The rule that the headers break, as in "must have ...", or NULL. */
 const char *http_check_headers_problem(const struct api_http_check *http, struct arena *a);
 
+/* Gives the task a new executor config, so that one which it shares with another task stays as it is. */
+void task_set_executor(struct api_task_config *task, struct str name, struct long_str data, struct arena *a);
+
 #endif

@@ -4,18 +4,9 @@
 
 #include <assert.h>
 
-static bool identifier_char(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' || c == '.' ||
-           c == '-';
-}
-
 bool identifier_valid(struct str s)
 {
-    if (!s.p || s.n == 0 || s.n > LIMIT_IDENTIFIER_BYTES) return false;
-    for (uint32_t i = 0; i < s.n; i++)
-        if (!identifier_char(s.p[i])) return false;
-    return true;
+    return s.n <= LIMIT_IDENTIFIER_BYTES && str_is_alnum_or(s, "_.-");
 }
 
 bool job_key_valid(const struct api_job_key *k)

@@ -217,8 +217,7 @@ const char *routes_decode(struct str stored, struct route_list *ret, struct aren
 /* Skips the entries that it cannot read or match, so that a stored job never loses its routes for them. */
 static void add_details(struct route_list routes, struct str stored, struct arena *a)
 {
-    const char *at, *why;
-    const struct node *list = stored.n ? node_parse(stored, a, &at, &why) : NULL;
+    const struct node *list = stored.n ? node_read(stored, a) : NULL;
     if (!list || list->kind != NODE_ARRAY || node_count(list) > LIMIT_JOB_ROUTES) return;
 
     for (const struct node *n = list->first; n; n = n->next) {

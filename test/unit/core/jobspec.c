@@ -130,6 +130,7 @@ static void test_errors_name_line_field_rule_and_value(void **state)
         { "'health':{'command':[]}", "field 'health.command' must be a string, or a list with a program" },
         { "'health':{'command':[['a']]}", "field 'health.command' must be" },
         { "'health':{'command':['a'],'headers':{'a':'b'},'path':'/'}", "excludes 'health.command'" },
+        { "'health':{'headers':{'a':[1]},'path':'/'}", "must be an object such as" },
         { "'health':{'unavailable_after':0}", "field 'health.unavailable_after' must be at least 1" },
         { "'health':{'unavailable_after':4}", "field 'health.unavailable_after' must be at most 3" },
         { "'health':{'unavailable_after':2,'failures':0}", "field 'health.unavailable_after' must be at most 1" },
