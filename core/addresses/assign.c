@@ -7,6 +7,7 @@
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/job_options.h"
 
 #include <assert.h>
 
@@ -53,16 +54,9 @@ bool addresses_cover_instances(const struct sched *s)
     return s->addresses && range_covers_instances(s->addresses->range);
 }
 
-static bool config_has_ports(const struct api_task_config *task)
-{
-    for (uint32_t i = 0; i < task->n_resources; i++)
-        if (task->resources[i].named_port.p) return true;
-    return false;
-}
-
 bool names_give_addresses(const struct sched *s, const struct api_task_config *task)
 {
-    if (config_has_ports(task)) return true;
+    if (task_has_ports(task)) return true;
     return task->container && task->container->docker && addresses_cover_instances(s);
 }
 
@@ -156,8 +150,9 @@ static void store_address(struct sched *s, const struct addressed_job *job)
     struct api_stored_address stored = { .job = job->key, .address = address_text(job->address, &s->step.scratch) };
     if (job->state == ADDRESS_FREED) THRIFT_SET(&stored, freed_ms, job->freed_ms);
     if (job->instance != WHOLE_JOB) THRIFT_SET(&stored, instance, job->instance);
-    struct api_feature_record record = { .key = name_of(job), .job_address = &stored };
-    THRIFT_SET(&record, kind, API_RECORD_KIND_JOB_ADDRESS);
+    struct api_feature_record record = { .kind = API_RECORD_KIND_JOB_ADDRESS,
+                                         .key = name_of(job),
+                                         .job_address = &stored };
     step_save_record(&s->step, &record);
 }
 
@@ -214,7 +209,7 @@ static bool job_needs_address(struct sched *s, const struct job *j)
 
 static bool task_needs_address(const struct sched *s, const struct task *t)
 {
-    return t && addresses_cover_instances(s) && config_has_ports(t->config->api);
+    return t && addresses_cover_instances(s) && task_has_ports(t->config->api);
 }
 
 static bool needs_address(struct sched *s, const struct addressed_job *job)
@@ -379,19 +374,17 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
         feed_note_change(&s->addresses->feed, &queue_review(s, task_job(t), t->instance_id)->subject.entry);
 
     const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
-    bool was_listed = c->from >= 0 && status_in((enum api_schedule_status)c->from, listed);
-    bool is_listed = was_listed || status_in(t->status, listed);
-    bool was_on_agent = c->from >= 0 && status_in((enum api_schedule_status)c->from, TASKS_SLAVE_ASSIGNED);
-    bool has_left = was_on_agent && (c->deleted || !status_in(t->status, TASKS_SLAVE_ASSIGNED));
+    bool is_listed = task_was_in(c, listed) || status_in(t->status, listed);
+    bool has_left = task_has_left(c, TASKS_SLAVE_ASSIGNED);
     if (has_left || (t->n_ports && (is_listed || host_is_loopback(t->slave_host))))
         feed_note_change(&s->addresses->feed, &job->subject.entry);
     if (has_left || (c->deleted && !job->is_surveyed)) freed_ports_add(s, t, s->addresses->feed.version);
     if (c->deleted && !sched_group_is_mixed(s)) freed_ports_outlast_task(s, t);
 }
 
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (!s->addresses || ev->type != EV_LEADING) return;
+    if (!s->addresses) return;
     load_addresses(s);
     freed_ports_load(s, ++s->addresses->feed.version);
     sched_timer_set(s, &s->addresses->upkeep, TIMER_NEEDS_NOTHING, UPKEEP_MS, upkeep);
@@ -435,7 +428,7 @@ static void release(struct sched *s)
 const struct sched_feature addresses_feature = {
     .init = init,
     .release = release,
-    .on_event = on_event,
+    .on_leading = on_leading,
     .on_task_changed = on_task_changed,
     .hears_rewrites = true,
     .on_job_changed = on_job_changed,

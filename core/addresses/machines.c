@@ -186,8 +186,7 @@ static void note_absent_host(const struct sched *s, struct machine_sweep *sweep,
 static bool examine_hosts(struct sched *s, struct machine_sweep *sweep)
 {
     const struct api_host_attributes *hosts[HOSTS_PER_STEP];
-    struct str after = str_c(sweep->last_host.len ? buf_cstr(&sweep->last_host) : NULL);
-    uint32_t n = store_next_hosts(s->store, after, hosts, HOSTS_PER_STEP);
+    uint32_t n = store_next_hosts(s->store, buf_str_or_unset(&sweep->last_host), hosts, HOSTS_PER_STEP);
     for (uint32_t i = 0; i < n; i++) {
         struct machine *m = machine_of_host(s->addresses, hosts[i]->host);
         if (roster_presence(s, hosts[i]) != AGENT_PRESENT) {

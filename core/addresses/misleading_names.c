@@ -35,19 +35,12 @@ static const struct config_ports *ports_of(const struct job *j)
     return t ? t->config->ports : NULL;
 }
 
-static bool fixes_port(const struct config_ports *ports, int32_t number)
-{
-    for (uint32_t i = 0; i < ports->n_fixed; i++)
-        if (ports->fixed[i].number == (uint32_t)number) return true;
-    return false;
-}
-
 /* A container port of `called` at which its name leads to `reached`; 0: there is none. */
 static int32_t misleading_port(const struct config_ports *called, const struct config_ports *reached)
 {
     for (uint32_t i = 0; i < called->command.n_ports; i++) {
         int32_t number = called->command.ports[i].container;
-        if (number && fixes_port(reached, number) && !fixes_port(called, number)) return number;
+        if (number && config_ports_fix(reached, number) && !config_ports_fix(called, number)) return number;
     }
     return 0;
 }
@@ -89,7 +82,7 @@ static bool may_mislead(const struct sched *s, const struct config_ports *ports)
 {
     for (uint32_t i = 0; ports && i < ports->command.n_ports; i++) {
         int32_t number = ports->command.ports[i].container;
-        if (number && store_port_is_fixed(s->store, (uint32_t)number) && !fixes_port(ports, number)) return true;
+        if (number && store_port_is_fixed(s->store, (uint32_t)number) && !config_ports_fix(ports, number)) return true;
     }
     return false;
 }
@@ -127,9 +120,9 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (c->task->config->ports) request_sweep(s);
 }
 
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (ev->type == EV_LEADING && store_has_fixed_ports(s->store)) request_sweep(s);
+    if (store_has_fixed_ports(s->store)) request_sweep(s);
 }
 
 static void release(struct sched *s)
@@ -140,7 +133,7 @@ static void release(struct sched *s)
 const struct sched_feature misleading_names_feature = {
     .state = FEATURE_STATE(misleading_names),
     .release = release,
-    .on_event = on_event,
+    .on_leading = on_leading,
     .on_task_changed = on_task_changed,
     .accepts_config = warn,
 };

@@ -71,6 +71,12 @@ static inline struct str buf_str(struct buf *b)
     return (struct str){ buf_cstr(b), (uint32_t)b->len };
 }
 
+/* Unset if it is empty. */
+static inline struct str buf_str_or_unset(struct buf *b)
+{
+    return b->len ? buf_str(b) : (struct str){ 0 };
+}
+
 struct arena;
 
 /* Copies the content into the arena, with a NUL after it, and releases the buffer. */

@@ -66,3 +66,9 @@ struct map_link *map_find(const struct map *m, struct str key)
     while (l && !str_eq(container_of(l, struct map_link, link)->key, key)) l = table_next(l);
     return l ? container_of(l, struct map_link, link) : NULL;
 }
+
+void map_clear(struct map *m)
+{
+    table_release(&m->table);
+    *m = (struct map){ 0 };
+}

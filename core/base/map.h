@@ -36,6 +36,8 @@ void *map_add_new(struct map *m, struct str key, size_t size);
 /* Removes an entry that begins with its link, and frees it. */
 void map_delete(struct map *m, void *entry);
 void map_delete_all(struct map *m);
+/* Empties it, without touching the entries. */
+void map_clear(struct map *m);
 /* Has the processor fetch what map_find() will read for these keys. */
 void map_fetch(const struct map *m, const struct str *keys, uint32_t n);
 /* NULL if there is none, as for an unset key. */

@@ -38,6 +38,11 @@ static inline bool str_has_prefix(struct str s, const char *prefix)
     return s.n >= n && memcmp(s.p, prefix, n) == 0;
 }
 
+static inline bool str_has_suffix(struct str s, struct str suffix)
+{
+    return s.n >= suffix.n && memcmp(s.p + s.n - suffix.n, suffix.p, suffix.n) == 0;
+}
+
 static inline bool str_contains(struct str s, const char *part)
 {
     return s.n && memmem(s.p, s.n, part, strlen(part));
@@ -99,6 +104,21 @@ static inline struct str str_cut(struct str *rest, char sep)
     uint32_t used = head.n + (at ? 1 : 0);
     *rest = (struct str){ rest->p + used, rest->n - used };
     return head;
+}
+
+static inline bool strs_contain(const struct str *v, uint32_t n, struct str s)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (str_eq(v[i], s)) return true;
+    return false;
+}
+
+/* Whether the item is in a list with this separator. */
+static inline bool str_list_has(struct str list, char sep, struct str item)
+{
+    while (list.n)
+        if (str_eq(str_cut(&list, sep), item)) return true;
+    return false;
 }
 
 #endif

@@ -25,3 +25,10 @@ void uuid_random(char out[UUID_SIZE], struct rng *r)
     uint64_t high = rng_next(r), low = rng_next(r);
     uuid_format(out, high, low);
 }
+
+struct str uuid_new(struct rng *r, struct arena *a)
+{
+    char *text = arena_alloc(a, UUID_SIZE);
+    uuid_random(text, r);
+    return str_c(text);
+}

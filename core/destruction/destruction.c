@@ -1,7 +1,6 @@
 #include "core/destruction/destruction.h"
 
 #include "core/base/logline.h"
-#include "core/base/uuid.h"
 #include "core/certificates/certificates.h"
 #include "core/deploy/deployment.h"
 #include "core/destruction/inventory.h"
@@ -54,16 +53,16 @@ static bool yield(struct operation *op)
     return false;
 }
 
-static bool await_job(struct sched *s, struct operation *op, const struct api_job_key *job, struct str why)
+static bool await_job(struct operation *op, const struct api_job_key *job, struct str why)
 {
-    return operation_wait(op, arena_strf(&s->step.scratch, "%.*s: %.*s", STR_ARG(job->name), STR_ARG(why)).p);
+    return operation_wait(op, "%.*s: %.*s", STR_ARG(job->name), STR_ARG(why));
 }
 
 /* Follows a command on a job. A rejected one is retried at the next tick. Returns false. */
 static bool await_command(struct command *c, struct operation *op, const struct api_job_key *job)
 {
     struct str error = deployment_error(c->response, c->a);
-    return error.p ? await_job(c->s, op, job, error) : yield(op);
+    return error.p ? await_job(op, job, error) : yield(op);
 }
 
 /* Stops the jobs with data, or the others. Returns whether all of their tasks have terminated. */
@@ -78,7 +77,7 @@ static bool stop_some_jobs(struct sched *s, struct operation *op, bool with_data
             update_steer(s, j->active_update, API_JOB_UPDATE_STATUS_ABORTED, app->destruction->user, STR(REASON));
             return yield(op);
         }
-        if (long_command_of(s, &key)) return await_job(s, op, &key, STR("A request is in progress."));
+        if (long_command_of(s, &key)) return await_job(op, &key, STR("A request is in progress."));
         if (!j || !job_exists(s, &key) || job_has_data(s, &key) != with_data) continue;
 
         if (!job_is_stopped(j)) {
@@ -86,7 +85,7 @@ static bool stop_some_jobs(struct sched *s, struct operation *op, bool with_data
             job_retire(&c, &key, STR(REASON));
             return await_command(&c, op, &key);
         }
-        have_ended = await_job(s, op, &key, STR("It is stopping."));
+        have_ended = await_job(op, &key, STR("It is stopping."));
     }
     return have_ended;
 }
@@ -122,13 +121,6 @@ static void abort_transfers(struct sched *s, const struct api_job_key *key, bool
     }
 }
 
-static bool has_name(const struct str *names, uint32_t n, struct str name)
-{
-    for (uint32_t i = 0; i < n; i++)
-        if (str_eq(names[i], name)) return true;
-    return false;
-}
-
 static enum last_copy copy_volumes(struct sched *s, const struct api_job_key *job, int64_t since_ms)
 {
     for (const struct api_persistent_volume *v = store_first_job_volume(s->store, job); v;
@@ -158,15 +150,12 @@ static bool make_last_copies(struct sched *s, struct operation *op)
         if (outcome == LAST_COPY_DONE) continue;
         if (outcome == LAST_COPY_FAILED)
             return operation_fail(
-                s, op,
-                arena_strf(&s->step.scratch,
-                           "the last copy of %.*s has failed, so nothing was deleted; 'aurora volume list' shows why",
-                           STR_ARG(key.name))
-                    .p);
+                s, op, "the last copy of %.*s has failed, so nothing was deleted; 'aurora volume list' shows why",
+                STR_ARG(key.name));
 
         /* A backup has a time limit of its own. */
         op->progress_ms = s->mono_ms;
-        return await_job(s, op, &key, STR("Its last copy is being made."));
+        return await_job(op, &key, STR("Its last copy is being made."));
     }
     return true;
 }
@@ -180,7 +169,7 @@ static bool delete_volumes(struct sched *s, struct operation *op)
     for (uint32_t i = 0; i < app->n_job_names; i++) {
         struct api_job_key key = application_job(app, i);
         if (job_exists(s, &key)) return operation_fail(s, op, "one of its jobs was started again");
-        if (has_name(app->destruction->kept->volumes, app->destruction->kept->n_volumes, key.name)) continue;
+        if (strs_contain(app->destruction->kept->volumes, app->destruction->kept->n_volumes, key.name)) continue;
 
         abort_transfers(s, &key, false);
         for (const struct api_persistent_volume *v; (v = inventory_find_volume(s, &key));) {
@@ -213,10 +202,10 @@ static bool delete_shared_data(struct sched *s, struct operation *op)
     const struct api_environment_data *unused = inventory_take(s, app, true, &s->step.scratch)->deleted;
     for (uint32_t i = 0; i < unused->n_directories; i++) {
         struct api_job_key key = key_beside(app, unused->directories[i]);
-        if (has_name(planned->directories, planned->n_directories, key.name)) delete_directory_and_spares(s, &key);
+        if (strs_contain(planned->directories, planned->n_directories, key.name)) delete_directory_and_spares(s, &key);
     }
     for (uint32_t i = 0; i < unused->n_secrets; i++) {
-        if (!has_name(planned->secrets, planned->n_secrets, unused->secrets[i])) continue;
+        if (!strs_contain(planned->secrets, planned->n_secrets, unused->secrets[i])) continue;
         secret_remove(s, app->key->role, app->key->environment, unused->secrets[i]);
     }
     return true;
@@ -232,7 +221,7 @@ static bool remove_application(struct sched *s, struct operation *op)
     for (uint32_t i = 0; i < plan->n_job_names && plan->n_hosts; i++) {
         struct api_job_key key = key_beside(app, plan->job_names[i]);
         if (!routes_are_ready(s) || (routes_has_job(s, &key) && !store_job(s->store, &key)))
-            return await_job(s, op, &key, STR("Its routes are being removed."));
+            return await_job(op, &key, STR("Its routes are being removed."));
     }
 
     for (uint32_t i = 0; i < plan->n_hosts; i++) certificate_remove_if_unused(s, plan->hosts[i]);
@@ -275,28 +264,7 @@ static void on_end(struct sched *s, struct operation *op)
     drop_plan(s, op->record.destroyed, buf_cstr(&op->message));
 }
 
-/* The record has no progress to report: the steps derive theirs from the store. */
-static void report(struct sched *s, struct operation *op)
-{
-    (void)s;
-    (void)op;
-}
-
-static void free_operation(struct operation *op)
-{
-    free(op);
-}
-
-static struct operation *new_operation(const struct api_operation *record)
-{
-    static const struct operation_kind kind = {
-        .report = report, .on_end = on_end, .free = free_operation, .has_own_history = true
-    };
-    struct operation *op = xcalloc(1, sizeof(struct destruction));
-    op->kind = &kind;
-    op->record = *(struct api_operation *)thrift_clone(&api_operation_desc, record, &op->arena);
-    return op;
-}
+static const struct operation_kind destruction_kind = { .on_end = on_end, .has_own_history = true };
 
 /* ---------------- the command ---------------- */
 
@@ -311,10 +279,8 @@ static void begin(struct sched *s, const struct api_job_key *key, struct api_des
     struct execution *x = execution_find(s, key);
     if (x) execution_abandon(s, x, (struct api_release_failure){ .reason = STR(REASON "."), .is_abort = true });
 
-    char id[UUID_SIZE];
-    do uuid_random(id, &s->rng);
-    while (operation_find(s, str_c(id)));
-    struct operation *op = new_operation(&(struct api_operation){ .id = str_c(id), .destroyed = app->key });
+    struct api_operation record = { .id = operation_new_id(s), .destroyed = app->key };
+    struct operation *op = operation_new(sizeof(struct destruction), &destruction_kind, &record);
     op->step = steps;
     operation_begin(s, op);
 }
@@ -371,15 +337,14 @@ static void inherit(struct sched *s, const struct api_operation *record)
     bool is_wanted = app->destruction && !app->active && !application_destroyer(s, app->key);
     bool is_recent = s->wall_ms - record->changed_ms <= PATIENCE_MS;
 
-    struct operation *op = new_operation(record);
+    struct operation *op = operation_new(sizeof(struct destruction), &destruction_kind, record);
     if (operation_is_active(op) && !(is_wanted && is_recent)) op->record.state = API_OPERATION_STATE_FAILED;
     operation_inherit(s, op);
     if (operation_is_active(op)) (void)operation_continue(s, op, steps);
 }
 
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (ev->type != EV_LEADING) return;
     for (const struct api_operation *record = NULL; (record = store_next_operation(s->store, record));)
         if (job_key_valid(record->destroyed) && !record->transfer && !record->application && !record->n_tasks)
             inherit(s, record);
@@ -425,4 +390,4 @@ static bool accepts_config(struct command *c, const struct api_task_config *task
     return REJECT(c, "The job's application %s is being destroyed.", job_key_text(member->application, c->a).p);
 }
 
-const struct sched_feature destruction_feature = { .on_event = on_event, .accepts_config = accepts_config };
+const struct sched_feature destruction_feature = { .on_leading = on_leading, .accepts_config = accepts_config };

@@ -36,16 +36,11 @@ static void add_name(struct map *set, struct str name, struct arena *a)
     if (name.n && !map_find(set, name)) map_add(set, ARENA_NEW(a, struct map_link), arena_str(a, name));
 }
 
-static void clear_names(struct map *set)
-{
-    while (set->first) map_remove(set, set->first);
-}
-
 static void uses_release(struct uses *u)
 {
-    clear_names(&u->directories);
-    clear_names(&u->secrets);
-    clear_names(&u->hosts);
+    map_clear(&u->directories);
+    map_clear(&u->secrets);
+    map_clear(&u->hosts);
 }
 
 static void note_config(const struct api_task_config *task, void *arg)

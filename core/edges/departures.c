@@ -40,19 +40,12 @@ static void end_departure(struct sched *s, struct departure *d)
 
 /* ---------------- who else may send requests ---------------- */
 
-static bool is_routed_port(struct route_list routes, struct str name)
-{
-    for (uint32_t i = 0; i < routes.n; i++)
-        if (str_eq(routes.v[i].port, name)) return true;
-    return false;
-}
-
 /* A port without a route, or with a fixed number on the agent, exists for clients other than the edges. */
 static bool has_only_routed_ports(const struct task *t, struct route_list routes)
 {
     for (uint32_t i = 0; i < t->n_ports; i++) {
         const struct api_port_details *details = config_port_details(t->config, t->ports[i].name);
-        if (!is_routed_port(routes, t->ports[i].name) || (details && details->host)) return false;
+        if (!routes_lead_to_port(routes, t->ports[i].name) || (details && details->host)) return false;
     }
     return true;
 }

@@ -231,9 +231,8 @@ bool edges_note_call(struct command *c, const struct api_edge_request *request)
 
 /* ---------------- the feature ---------------- */
 
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (ev->type != EV_LEADING) return;
     for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_EDGE, r));)
         if (is_valid(r->edge) && map_count(&s->edges->contacts) < LIMIT_EDGES) (void)add_contact(s, r->key, r->edge);
     if (s->edges->contacts.first || token_next(s->store, NULL)) review_now(s);
@@ -249,7 +248,7 @@ static void release(struct sched *s)
 const struct sched_feature edges_feature = {
     .state = FEATURE_STATE(edges),
     .release = release,
-    .on_event = on_event,
+    .on_leading = on_leading,
     .on_task_changed = departures_note_change,
     .on_step_end = edges_wake_calls,
 };

@@ -91,9 +91,8 @@ static void forget_job(struct sched *s, struct gated_job *g)
 {
     assert(!g->n_wishes);
     sched_timer_cancel(s, &g->idle);
-    map_remove(&s->gate->jobs, &g->by_text);
     arena_release(&g->arena);
-    free(g);
+    map_delete(&s->gate->jobs, g);
 }
 
 /* A job outlasts its wishes for a while, since the next wish needs the times that it keeps. */
@@ -120,10 +119,9 @@ struct gated_job *gated_job_of(struct sched *s, const struct job *j)
 {
     struct gated_job *g = gated_job_find(s, j->text);
     if (!g) {
-        g = xcalloc(1, sizeof(*g));
+        g = map_add_new(&s->gate->jobs, j->text, sizeof(*g));
         g->key = thrift_clone(&api_job_key_desc, &j->key, &g->arena);
         g->reconciled_ms = g->waiting_ms = GATE_NEVER;
-        map_add(&s->gate->jobs, &g->by_text, arena_str(&g->arena, j->text));
     }
     note_use(s, g);
     return g;

@@ -153,8 +153,7 @@ static void forget_probe(struct sched *s, struct pull *p)
 
 static void launch(struct sched *s, struct pull *p, const struct offer *o)
 {
-    char id[UUID_SIZE];
-    uuid_random(id, &s->rng);
+    const char *id = uuid_new(&s->rng, &s->step.scratch).p;
     struct api_assigned_task assigned = { .task_id = arena_strf(&s->step.scratch, PROBE_TASK_PREFIX "%s", id),
                                           .slave_id = o->agent_id,
                                           .slave_host = o->hostname };
@@ -244,13 +243,6 @@ static bool await_image(struct sched *s, struct operation *op)
 
 static const struct operation_step steps[] = { { .run = await_image }, { .run = NULL } };
 
-/* The record has nothing that changes with the step. */
-static void report(struct sched *s, struct operation *op)
-{
-    (void)s;
-    (void)op;
-}
-
 static void on_end(struct sched *s, struct operation *op)
 {
     struct pull *p = pull_of(op);
@@ -276,38 +268,25 @@ static struct str describe(const struct operation *op, struct arena *a)
     return arena_strf(a, "the pull of the image of %s", job_key_text(op->record.pulls_for, a).p);
 }
 
-static void free_pull(struct operation *op)
+static void release_pull(struct operation *op)
 {
     struct pull *p = (struct pull *)op;
     if (p->sched) secrets_cancel(p->sched, &p->read);
     task_unref(p->probe);
     config_unref(p->config);
     arena_release(&p->secrets_arena);
-    free(p);
 }
 
-static const struct operation_kind pull_kind = { .report = report,
-                                                 .on_end = on_end,
+static const struct operation_kind pull_kind = { .on_end = on_end,
                                                  .on_exit = on_task_exit,
                                                  .on_room = copy_on_task_gone,
                                                  .describe = describe,
-                                                 .free = free_pull };
-
-static struct pull *new_pull(const struct api_operation *record)
-{
-    struct pull *p = xcalloc(1, sizeof(*p));
-    p->op.kind = &pull_kind;
-    p->op.record = *(struct api_operation *)thrift_clone(&api_operation_desc, record, &p->op.arena);
-    return p;
-}
+                                                 .release = release_pull };
 
 static void begin(struct sched *s, const struct pull_request *request)
 {
-    char id[UUID_SIZE];
-    do uuid_random(id, &s->rng);
-    while (operation_find(s, str_c(id)));
-
-    struct pull *p = new_pull(&(struct api_operation){ .id = str_c(id), .pulls_for = request->job->job });
+    struct api_operation record = { .id = operation_new_id(s), .pulls_for = request->job->job };
+    struct pull *p = operation_new(sizeof(*p), &pull_kind, &record);
     struct arena *a = &p->op.arena;
     p->request =
         (struct pull_request){ .name = arena_str(a, request->name),
@@ -392,7 +371,7 @@ static void inherit_pulls(struct sched *s)
 {
     for (const struct api_operation *record = NULL; (record = store_next_operation(s->store, record));)
         if (job_key_valid(record->pulls_for) && !record->transfer && !record->application && !record->destroyed)
-            operation_inherit(s, &new_pull(record)->op);
+            operation_inherit(s, operation_new(sizeof(struct pull), &pull_kind, record));
 
     for (struct operation *op = s->operations->active, *next; op; op = next) {
         next = op->next;

@@ -1,5 +1,6 @@
 #include "core/gate/success.h"
 
+#include "core/base/order.h"
 #include "core/gate/gate_impl.h"
 #include "core/gate/surge.h"
 #include "core/placement/fit/holds.h"
@@ -37,11 +38,6 @@ struct instance_finding {
     enum finding finding;
     const char *why; /* completes "Instance N ..." */
 };
-
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---------------- down ---------------- */
 
@@ -93,8 +89,8 @@ static int64_t launched_ms(const struct task *t)
 static int64_t counted_ms(const struct sched *s, const struct service_question *q, int64_t ms)
 {
     /* If the clock of an earlier leader was ahead, only the time of this one is known. */
-    if (q->since_ms <= s->wall_ms) ms = least(ms, s->wall_ms - q->since_ms);
-    return least(ms, s->mono_ms - sched_connected_since(s));
+    if (q->since_ms <= s->wall_ms) ms = min_i64(ms, s->wall_ms - q->since_ms);
+    return min_i64(ms, s->mono_ms - sched_connected_since(s));
 }
 
 /* For a task that does not run healthy. A pull and a transfer have time limits of their own. */
@@ -104,8 +100,8 @@ static bool is_overdue(struct sched *s, const struct service_question *q, const 
 
     int64_t waited_ms = counted_ms(s, q, s->wall_ms - sla_outage_began_ms(s, t));
     int64_t held_ms = transfer_held_until_ms(s, task_job(t), t->instance_id);
-    if (held_ms) waited_ms = least(waited_ms, s->mono_ms - held_ms);
-    waited_ms = least(waited_ms, job_since_pull_ms(s, store_job_of(t)));
+    if (held_ms) waited_ms = min_i64(waited_ms, s->mono_ms - held_ms);
+    waited_ms = min_i64(waited_ms, job_since_pull_ms(s, store_job_of(t)));
     return waited_ms > q->deadline_ms + (t->slave_id.p ? config_grace_ms(t->config) : 0);
 }
 
@@ -145,7 +141,7 @@ static struct instance_finding judge_reach(struct sched *s, const struct service
     struct task_reach r = reach_of_task(s, t);
     if (r.reach == REACH_EVERY_EDGE) return (struct instance_finding){ FOUND_PASSED, NULL };
 
-    bool is_late = least(q->waited_ms, spare_ms) > (r.has_failed ? REACH_PATIENCE_MS : q->deadline_ms);
+    bool is_late = min_i64(q->waited_ms, spare_ms) > (r.has_failed ? REACH_PATIENCE_MS : q->deadline_ms);
     enum finding finding = is_late ? FOUND_FAILED : FOUND_UNDECIDED;
     if (r.has_failed)
         return (struct instance_finding){ finding, arena_strf(a, "cannot be reached by edge %.*s", STR_ARG(r.edge)).p };

@@ -25,10 +25,9 @@ static void forget_check(struct sched *s, struct sched_timer *t)
     struct secrets_check *x = container_of(t, struct secrets_check, idle);
     sched_timer_cancel(s, t);
     secrets_cancel(s, &x->request);
-    map_remove(&s->gate->secrets, &x->by_config);
     config_drop(config_entry(x->config));
     buf_release(&x->error);
-    free(x);
+    map_delete(&s->gate->secrets, x);
 }
 
 void successor_release(struct sched *s)

@@ -572,9 +572,8 @@ bool surge_retire(struct sched *s, const struct job *j)
 static void forget_job(struct sched *s, struct surging_job *w)
 {
     sched_timer_cancel(s, &w->review);
-    map_remove(&s->gate->surging, &w->by_text);
     arena_release(&w->arena);
-    free(w);
+    map_delete(&s->gate->surging, w);
 }
 
 /* A paused update may stay so for days, and its extras would add to its canaries. */
@@ -612,9 +611,8 @@ static struct surging_job *watch_job(struct sched *s, const struct job *j)
 {
     struct surging_job *w = find(s, j);
     if (w) return w;
-    w = xcalloc(1, sizeof(*w));
+    w = map_add_new(&s->gate->surging, j->text, sizeof(*w));
     w->key = thrift_clone(&api_job_key_desc, &j->key, &w->arena);
-    map_add(&s->gate->surging, &w->by_text, arena_str(&w->arena, j->text));
     sched_timer_set(s, &w->review, TIMER_NEEDS_FRAMEWORK, REVIEW_MS, on_review);
     return w;
 }
@@ -663,9 +661,9 @@ static bool inherit_job(const struct job *j, void *arg)
     return true;
 }
 
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (ev->type == EV_LEADING) store_each_job(s->store, (struct str){ 0 }, inherit_job, s);
+    store_each_job(s->store, (struct str){ 0 }, inherit_job, s);
 }
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
@@ -682,6 +680,6 @@ static void release(struct sched *s)
 /* Its state is part of the gate's, which must be released later. */
 const struct sched_feature surge_feature = {
     .release = release,
-    .on_event = on_event,
+    .on_leading = on_leading,
     .on_task_changed = on_task_changed,
 };

@@ -33,8 +33,7 @@ static void add_warnings(struct command *c, const struct validation *v)
 
 static void warn_if_confined(struct command *c, const struct api_task_config *task)
 {
-    struct request request;
-    request_init(&request, task, &c->s->config);
+    struct request request = request_of(task, &c->s->config);
     if (!command_is_confined(c) || (task->priority <= 0 && request.preemptible)) return;
     command_warn(c, STR("this token may not deploy to the whole role, so the job's \"priority\" and \"tier\" preempt "
                         "nothing in other environments"));

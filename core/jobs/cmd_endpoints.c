@@ -79,7 +79,7 @@ static uint32_t fill_endpoints(void *arg, struct answer_tasks *unused, struct ar
         else
             r->endpoints[r->n_endpoints++] = endpoint_of(tasks.v[i], a);
     }
-    table_release(&lost.table);
+    map_clear(&lost);
     return r->n_endpoints;
 }
 

@@ -93,7 +93,7 @@ static void check_port_variables(const struct api_task_config *task, const struc
         if (map_find(&ports, command->environment_keys[i]))
             report_warning(r, NULL, "environment variable %s hides the port that the scheduler assigns",
                            report_quote(r, command->environment_keys[i]));
-    while (ports.first) map_remove(&ports, ports.first);
+    map_clear(&ports);
 }
 
 /* Data without the field `command` goes to the shell, to which {"name": is never a useful command. */

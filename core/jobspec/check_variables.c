@@ -89,7 +89,7 @@ static struct str repeated_template(const struct api_command_task *c, struct are
     for (uint32_t i = 0; i < c->n_environment; i++)
         if (map_find(&names, c->environment_keys[i])) repeated = c->environment_keys[i];
 
-    while (names.first) map_remove(&names, names.first);
+    map_clear(&names);
     return repeated;
 }
 

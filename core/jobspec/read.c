@@ -80,7 +80,7 @@ static void check_repeated_keys(const struct node *object, struct jobspec_report
             report_error(report, n, "field %s is repeated with a different value", report_quote(report, n->name));
         }
     }
-    while (seen.first) map_remove(&seen, seen.first);
+    map_clear(&seen);
 }
 
 bool jobspec_next_unbound(struct str *text, struct str *ret)

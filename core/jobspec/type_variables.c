@@ -140,7 +140,7 @@ static void move_last_files_to_env(struct draft *d)
                 MAP_APPEND(d, c, environment, file->values_keys[i], file->values[i]);
     }
     c->has_env_files = c->n_env_files > 0;
-    while (taken.first) map_remove(&taken, taken.first);
+    map_clear(&taken);
 }
 
 /* It is read after `env` and `secrets`, which win. */

@@ -62,12 +62,6 @@ static bool reject(struct translation *t, struct text_location where, const char
     return false;
 }
 
-/* The entries stay in the arena. */
-static void forget_all(struct map *m)
-{
-    while (m->first) map_remove(m, m->first);
-}
-
 /* ---------------- reading ---------------- */
 
 /* libyaml reads all directives of a document in one call, so they are counted before. One starts a line, and YAML
@@ -216,7 +210,7 @@ static struct value *read_documents(struct translation *t)
         if (t->event.type != YAML_DOCUMENT_START_EVENT) continue;
 
         t->n_anchors = 0;
-        forget_all(&t->anchors);
+        map_clear(&t->anchors);
         struct value *document = next_event(t) ? read_value(t, 1) : NULL;
         if (!document) return NULL;
         if (document->is_plain && !document->text.n) continue;
@@ -348,7 +342,7 @@ static bool write_value(struct translation *t, const struct value *v, unsigned d
         buf_addc(&t->json, '{');
         ok = write_fields(t, v, &names, depth);
         buf_addc(&t->json, '}');
-        forget_all(&names.seen);
+        map_clear(&names.seen);
     }
     return ok;
 }
@@ -373,7 +367,7 @@ bool yaml_to_json(struct yaml_reader *r, struct str yaml, struct json_text *ret)
 
     yaml_event_delete(&t->event);
     yaml_parser_delete(&t->parser);
-    forget_all(&t->anchors);
+    map_clear(&t->anchors);
     arena_release(&t->values);
     buf_release(&t->json);
     free(t->places);

@@ -96,13 +96,6 @@ static bool is_on(const struct node *flags, const char *name)
     return str_eq(flag_value(flags, name), STR("true"));
 }
 
-static bool list_has(struct str list, struct str item)
-{
-    while (list.n)
-        if (str_eq(str_cut(&list, ','), item)) return true;
-    return false;
-}
-
 static bool breaks_rule(const struct node *flags, enum mesos_program program, const struct flag_rule *rule)
 {
     if (!rule->flag) return false;
@@ -112,7 +105,7 @@ static bool breaks_rule(const struct node *flags, enum mesos_program program, co
     struct str value = flag_value(flags, rule->flag);
     if (!rule->any_of) return !value.n;
     for (struct str rest = str_c(rule->any_of); rest.n;)
-        if (list_has(value, str_cut(&rest, ','))) return false;
+        if (str_list_has(value, ',', str_cut(&rest, ','))) return false;
     return true;
 }
 
@@ -207,7 +200,7 @@ static const char *find_master_problem(const struct node *flags, const struct fr
 
     /* Without the flag, every role is allowed. */
     struct str roles = flag_value(flags, "roles");
-    if (roles.p && framework->role.n && !list_has(roles, framework->role))
+    if (roles.p && framework->role.n && !str_list_has(roles, ',', framework->role))
         return "Its --roles must include the scheduler's -mesos_role.";
     return NULL;
 }

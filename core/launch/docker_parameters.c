@@ -30,9 +30,7 @@ static bool consists_of(struct str text, const char *characters)
 
 static bool is_one_of(struct str word, const char *words)
 {
-    for (struct str rest = str_c(words); rest.n;)
-        if (str_eq(word, str_cut(&rest, ' '))) return true;
-    return false;
+    return str_list_has(str_c(words), ' ', word);
 }
 
 static bool is_boolean(struct str value)

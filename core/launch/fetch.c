@@ -9,24 +9,18 @@
 
 /* ---------------- names ---------------- */
 
-static bool ends_with(struct str name, const char *suffix)
-{
-    size_t n = strlen(suffix);
-    return name.n >= n && memcmp(name.p + name.n - n, suffix, n) == 0;
-}
-
 /* Mesos's fetcher knows an archive by its name. Only an archive can create links and directories. */
 static bool is_archive(struct str name)
 {
     static const char *const suffixes[] = { ".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", ".zip" };
     for (size_t i = 0; i < sizeof(suffixes) / sizeof(*suffixes); i++)
-        if (ends_with(name, suffixes[i])) return true;
+        if (str_has_suffix(name, str_c(suffixes[i]))) return true;
     return false;
 }
 
 static bool is_gzipped_file(struct str name)
 {
-    return ends_with(name, ".gz") && !is_archive(name);
+    return str_has_suffix(name, STR(".gz")) && !is_archive(name);
 }
 
 static struct str last_name(struct str path)

@@ -42,9 +42,7 @@ struct simple_command {
 
 static bool is_among(struct str word, const char *words)
 {
-    for (struct str rest = str_c(words); rest.n;)
-        if (str_eq(str_cut(&rest, ' '), word)) return true;
-    return false;
+    return str_list_has(str_c(words), ' ', word);
 }
 
 /* ---------------- words ---------------- */

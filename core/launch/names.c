@@ -71,17 +71,12 @@ struct str launch_dns_name(const struct api_job_key *key, struct str domain, str
     return arena_strf(a, "%s.%s", folded(key->name, a).p, launch_search_domain(key, domain, a).p);
 }
 
-static bool is_letter_or_digit(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-}
-
 static bool is_label(struct str label, bool is_for_docker)
 {
     if (label.n == 0 || label.n > LABEL_BYTES) return false;
     for (uint32_t i = 0; i < label.n; i++) {
         char c = label.p[i];
-        if (is_letter_or_digit(c)) continue;
+        if (char_is_alnum_or(c, "")) continue;
         if (c != '-' && c != '_') return false;
 
         /* Docker insists on the rules for host names. */

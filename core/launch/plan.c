@@ -7,16 +7,12 @@
 #include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/variables.h"
+#include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
 
 #include <assert.h>
 
 /* ---------------- the kind of launch ---------------- */
-
-static bool has_docker(const struct api_task_config *task)
-{
-    return task->container && task->container->docker;
-}
 
 static bool has_mesos_image(const struct api_task_config *task)
 {
@@ -42,9 +38,9 @@ static bool is_group(const struct api_task_config *task, const struct api_comman
 
 enum launch_kind launch_kind_of(const struct api_task_config *task, const struct api_command_task *command)
 {
-    if (!task->executor_config && has_docker(task)) return LAUNCH_BARE_DOCKER;
+    if (!task->executor_config && image_is_for_docker(task)) return LAUNCH_BARE_DOCKER;
     if (!executor_runs_command(task->executor_config)) return LAUNCH_EXECUTOR;
-    if (has_docker(task)) return LAUNCH_DOCKER;
+    if (image_is_for_docker(task)) return LAUNCH_DOCKER;
     if (is_group(task, command)) return LAUNCH_GROUP;
     if (has_mesos_image(task)) return LAUNCH_IMAGE;
     return LAUNCH_HOST;
@@ -223,7 +219,7 @@ const struct launch_plan *launch_plan_make(const struct api_task_config *task, s
 {
     struct launch_plan *plan = ARENA_NEW(a, struct launch_plan);
     plan->task = task;
-    plan->in_docker = has_docker(task);
+    plan->in_docker = image_is_for_docker(task);
     plan->has_image = plan->in_docker || has_mesos_image(task);
     plan->has_data = task_data_mb(task) > 0;
     plan->data_mount = task_option(task, OPTION_DATA_MOUNT);

@@ -7,9 +7,7 @@
 
 bool variable_name_valid(struct str name)
 {
-    for (uint32_t i = 0; i < name.n; i++)
-        if (!isalnum((unsigned char)name.p[i]) && name.p[i] != '_') return false;
-    return name.n && !isdigit((unsigned char)name.p[0]);
+    return str_is_alnum_or(name, "_") && !isdigit((unsigned char)name.p[0]);
 }
 
 bool secret_name_valid(struct str name)

@@ -32,7 +32,7 @@ struct host_command {
 static void schedule_host(struct sched *s, struct str host, const struct host_command *h)
 {
     (void)h;
-    maintenance_schedule(s, host);
+    maintenance_set_mode(s, host, API_MAINTENANCE_MODE_SCHEDULED);
 }
 
 static void end_host(struct sched *s, struct str host, const struct host_command *h)
@@ -142,9 +142,8 @@ static void warn_of_directories(struct command *c, const struct api_hosts *hosts
 {
     enum { MAX_NAMED = 100 };
     struct str host = storage_site_of(c->s->config.shared_storage).host;
-    uint32_t i = 0, n = 0;
-    while (i < hosts->n_host_names && !str_eq(hosts->host_names[i], host)) i++;
-    if (!host.p || i == hosts->n_host_names) return;
+    if (!host.p || !strs_contain(hosts->host_names, hosts->n_host_names, host)) return;
+    uint32_t n = 0;
 
     for (const struct api_shared_directory *d = NULL; (d = directory_next(c->s->store, d));) {
         if (!directory_has_files(d) && !d->n_copies) continue;
@@ -159,9 +158,8 @@ static void warn_of_directories(struct command *c, const struct api_hosts *hosts
     }
 }
 
-static void run_with_consent(struct command *c, const struct host_method *m, const struct api_hosts *sent,
-                             const struct api_host_maintenance_request *request,
-                             const struct api_pinned_instances_result *consented)
+static void run(struct command *c, const struct host_method *m, const struct api_hosts *sent,
+                const struct api_host_maintenance_request *request, const struct api_pinned_instances_result *consented)
 {
     if (!sent) {
         command_fail_blank(c);
@@ -185,30 +183,24 @@ static void run_with_consent(struct command *c, const struct host_method *m, con
     long_command_start(c, &h->l, &host_command_kind);
 }
 
-static void run(struct command *c, const struct host_method *m, const struct api_hosts *sent,
-                const struct api_host_maintenance_request *request)
-{
-    run_with_consent(c, m, sent, request, NULL);
-}
-
 /* ---------------- the methods ---------------- */
 
 void cmd_start_maintenance(struct command *c)
 {
     static const struct host_method m = { .change = schedule_host, .answer = answer_start_maintenance_result };
-    run(c, &m, ((const struct api_start_maintenance_args *)c->args)->hosts, NULL);
+    run(c, &m, ((const struct api_start_maintenance_args *)c->args)->hosts, NULL, NULL);
 }
 
 void cmd_maintenance_status(struct command *c)
 {
     static const struct host_method m = { .answer = answer_maintenance_status_result };
-    run(c, &m, ((const struct api_maintenance_status_args *)c->args)->hosts, NULL);
+    run(c, &m, ((const struct api_maintenance_status_args *)c->args)->hosts, NULL, NULL);
 }
 
 void cmd_end_maintenance(struct command *c)
 {
     static const struct host_method m = { .change = end_host, .answer = answer_end_maintenance_result };
-    run(c, &m, ((const struct api_end_maintenance_args *)c->args)->hosts, NULL);
+    run(c, &m, ((const struct api_end_maintenance_args *)c->args)->hosts, NULL, NULL);
 }
 
 /* Nothing has to keep running, and the deadline passes at once. */
@@ -216,7 +208,7 @@ void cmd_drain_hosts(struct command *c)
 {
     static const struct host_method m = { .change = drain_host, .answer = answer_drain_hosts_result };
     struct api_host_maintenance_request request = drain_request(0, c->a);
-    run(c, &m, ((const struct api_drain_hosts_args *)c->args)->hosts, &request);
+    run(c, &m, ((const struct api_drain_hosts_args *)c->args)->hosts, &request, NULL);
 }
 
 /* An argument that is left out must not stop more tasks, or stop them earlier. */
@@ -246,7 +238,7 @@ static void drain_as_planned(struct command *c, const struct api_hosts *hosts,
                              const struct api_host_maintenance_request *request,
                              const struct api_pinned_instances_result *pinned)
 {
-    run_with_consent(c, request->has_when_blocked ? &warning_drain : &plain_drain, hosts, request, pinned);
+    run(c, request->has_when_blocked ? &warning_drain : &plain_drain, hosts, request, pinned);
 }
 
 void cmd_sla_drain_hosts(struct command *c)
@@ -267,5 +259,5 @@ void cmd_sla_drain_hosts(struct command *c)
 
     /* A drain that waits says why in its status. One that goes ahead by Aurora's default gets Aurora's response. */
     bool warns = request.has_when_blocked && (args->even_if_blocked || c->ev->command.options.is_by_aurora_admin);
-    run(c, warns ? &warning_drain : &plain_drain, args->hosts, &request);
+    run(c, warns ? &warning_drain : &plain_drain, args->hosts, &request, NULL);
 }

@@ -353,7 +353,7 @@ static void start(struct sched *s, struct str host)
 
 /* ---------------- modes ---------------- */
 
-static void set_mode(struct sched *s, struct str host, enum api_maintenance_mode mode)
+void maintenance_set_mode(struct sched *s, struct str host, enum api_maintenance_mode mode)
 {
     struct api_host_attributes *h =
         thrift_clone(&api_host_attributes_desc, store_host(s->store, host), &s->step.scratch);
@@ -367,11 +367,6 @@ static void set_mode(struct sched *s, struct str host, enum api_maintenance_mode
     struct task_list l = store_host_current_tasks(s->store, host, store_host_active(s->store, host), &s->step.scratch);
     for (uint32_t i = 0; i < l.n; i++) gate_withdraw(s, gate_waiting(s, l.v[i], PARTY_DRAIN));
     leave_drain(s, d);
-}
-
-void maintenance_schedule(struct sched *s, struct str host)
-{
-    set_mode(s, host, API_MAINTENANCE_MODE_SCHEDULED);
 }
 
 struct api_host_maintenance_request drain_request(int64_t timeout_secs, struct arena *a)
@@ -388,7 +383,7 @@ void maintenance_drain(struct sched *s, const struct api_host_maintenance_reques
 {
     struct api_save_host_maintenance_request op = { .host_maintenance_request = (void *)r };
     step_record(&s->step, &(struct api_op){ .save_host_maintenance_request = &op });
-    set_mode(s, r->host, API_MAINTENANCE_MODE_DRAINING);
+    maintenance_set_mode(s, r->host, API_MAINTENANCE_MODE_DRAINING);
     start(s, r->host);
 }
 
@@ -397,7 +392,7 @@ void maintenance_end(struct sched *s, struct str host, enum api_maintenance_mode
     struct api_remove_host_maintenance_request op = { .host = host };
     if (store_maintenance(s->store, host))
         step_record(&s->step, &(struct api_op){ .remove_host_maintenance_request = &op });
-    set_mode(s, host, mode);
+    maintenance_set_mode(s, host, mode);
 }
 
 static void on_operation(struct sched *s, struct str name)
@@ -453,7 +448,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     bool is_forced = !h || s->mono_ms >= h->deadline_ms;
     if (is_forced && c->task->status == API_SCHEDULE_STATUS_DRAINING) planned_release_all(s);
 
-    if (!h || (c->from >= 0 && status_in((enum api_schedule_status)c->from, TASKS_TERMINAL))) return;
+    if (!h || task_was_in(c, TASKS_TERMINAL)) return;
 
     /* A launch may have been under way when the drain began. */
     if (c->task->status == API_SCHEDULE_STATUS_ASSIGNED) visit_soon(s, h);

@@ -126,11 +126,6 @@ void drain_plan_add_host(struct sched *s, struct drain_plan *plan, struct str ho
     }
 }
 
-static int32_t at_least_0(int32_t n)
-{
-    return n > 0 ? n : 0;
-}
-
 static void count_wanted(struct sched *s, struct drain_plan *plan, struct leaving_group *g)
 {
     const struct job *j = store_job(s->store, g->config->api->job);
@@ -147,8 +142,8 @@ static void count_wanted(struct sched *s, struct drain_plan *plan, struct leavin
         else
             pending += t->status == API_SCHEDULE_STATUS_PENDING && !has_place_elsewhere(s, t);
     }
-    g->wanted[FOR_EXTRAS] = at_least_0(surge - extras);
-    g->wanted[FOR_INSTANCES] = at_least_0(g->n_tasks + pending - extras) - g->wanted[FOR_EXTRAS];
+    g->wanted[FOR_EXTRAS] = (int32_t)max_i64(surge - extras, 0);
+    g->wanted[FOR_INSTANCES] = (int32_t)max_i64(g->n_tasks + pending - extras, 0) - g->wanted[FOR_EXTRAS];
 
     /* One spare place will do, since each instance that starts frees an extra. An extra that gives way would not
      * wait. */
@@ -315,9 +310,8 @@ static void begin_search(struct sched *s, struct drain_plan *plan, struct leavin
 
 static void begin_attempt(struct drain_plan *plan)
 {
-    table_release(&plan->targets.table);
+    map_clear(&plan->targets);
     arena_release(&plan->attempt);
-    plan->targets = (struct map){ 0 };
     plan->places = NULL;
     plan->is_partial = false;
     plan->search.group = NULL;
@@ -330,8 +324,7 @@ static int64_t rank_of(const struct sched *s, const struct leaving_group *g)
 {
     enum { RAM_BITS = 32, CPU_BITS = 24 };
     const int64_t sizes = INT64_C(1) << (RAM_BITS + CPU_BITS);
-    struct request request;
-    request_init(&request, g->config->api, &s->config);
+    struct request request = request_of(g->config->api, &s->config);
 
     int64_t rank = request.preemptible ? 2 * sizes : 0;
     if (g->promotion) return rank - sizes - g->promotion;
@@ -435,8 +428,7 @@ bool drain_plan_hold(struct sched *s, struct drain_plan *plan, struct planned_pl
 
         const struct place *p = plan->places;
 
-        const struct job *j = store_job(s->store, p->group->config->api->job);
-        const struct task *t = j ? store_job_instance(j, p->group->tasks->instance) : NULL;
+        const struct task *t = store_instance(s->store, p->group->config->api->job, p->group->tasks->instance);
         const struct api_host_attributes *host = store_host(s->store, p->host->by_name.key);
         if (!t || !host) continue;
         planned_add(s, held, t, host);
@@ -454,9 +446,9 @@ void drain_plan_free(struct drain_plan *plan)
 {
     if (!plan) return;
     for (struct map_link *l = plan->groups.first; l; l = l->next) config_unref(((struct leaving_group *)l)->config);
-    table_release(&plan->groups.table);
-    table_release(&plan->hosts.table);
-    table_release(&plan->targets.table);
+    map_clear(&plan->groups);
+    map_clear(&plan->hosts);
+    map_clear(&plan->targets);
     timers_release(&plan->queue);
     aggregate_release(&plan->search.siblings);
     buf_release(&plan->search.best_host);

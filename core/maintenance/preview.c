@@ -267,7 +267,7 @@ static void release(struct sched *s, struct long_command *l)
     (void)s;
     struct preview *x = container_of(l, struct preview, command);
     drain_plan_free(x->plan);
-    table_release(&x->roles.table);
+    map_clear(&x->roles);
 }
 
 static struct preview *preview_new(const struct api_get_pinned_instances_args *args)

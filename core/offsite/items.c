@@ -180,7 +180,8 @@ static void clamp_times(const struct sched *s, struct item *it)
         if (*times[i] < 0 || *times[i] > s->wall_ms + HOUR_MS) *times[i] = s->wall_ms;
 }
 
-void offsite_forget_copy(struct item *it)
+/* Forgets the newest copy, and all that is known of it. */
+static void offsite_forget_copy(struct item *it)
 {
     it->api->copy_id = it->api->warning = it->api->verify_error = it->stored.series = (struct str){ 0 };
     it->api->copied_ms = it->api->bytes = it->api->verified_ms = it->stored.verify_attempt_ms = 0;

@@ -146,8 +146,6 @@ struct item offsite_item(struct sched *s, const struct api_job_key *job, int32_t
 bool offsite_find_item(struct sched *s, struct str key, struct item *ret);
 /* Stores the item's record if that has changed. */
 void offsite_save_item(struct sched *s, struct item *it);
-/* Forgets the newest copy, and all that is known of it. */
-void offsite_forget_copy(struct item *it);
 /* For a transfer that has ended: if it has replaced data, that has no backup, and one is due. */
 void offsite_note_replacement(struct sched *s, const struct api_volume_transfer *t);
 /* The item's first scheduled time after after_ms, or NEVER. */

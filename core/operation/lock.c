@@ -175,10 +175,9 @@ static void free_claim(struct sched *s, struct owned_claim *o)
 {
     lock_drop(s, &o->shown.claim);
     sched_timer_cancel(s, &o->timer);
-    map_remove(&s->operations->locks.job_claims[o->kind->use], &o->by_job);
     buf_release(&o->remedy);
     arena_release(&o->arena);
-    free(o);
+    map_delete(&s->operations->locks.job_claims[o->kind->use], o);
 }
 
 static void on_review(struct sched *s, struct sched_timer *timer)
@@ -196,12 +195,11 @@ struct job_claim *job_claim_of(struct sched *s, const struct job_claim_kind *kin
     struct str text = job_key_text(job, &s->step.scratch);
     struct owned_claim *o = (struct owned_claim *)map_find(all, text);
     if (!o) {
-        o = xcalloc(1, sizeof(*o));
+        o = map_add_new(all, text, sizeof(*o));
         o->kind = kind;
         o->shown.claim = (struct lock_claim){ .rank = LOCK_PLANNED,
                                               .key = thrift_clone(&api_job_key_desc, job, &o->arena),
                                               .since_ms = s->wall_ms };
-        map_add(all, &o->by_job, arena_str(&o->arena, text));
         sched_timer_set(s, &o->timer, TIMER_NEEDS_NOTHING, kind->review_ms, on_review);
     }
     assert(o->kind == kind);

@@ -1,7 +1,9 @@
 /* The steps, the end and the record of an operation. */
 #include "core/operation/operation.h"
 
+#include "core/base/alloc.h"
 #include "core/base/limits.h"
+#include "core/base/uuid.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -55,7 +57,8 @@ static void free_operation(struct sched *s, struct operation **list, struct oper
     sched_timer_cancel(s, &op->kill_timer);
     buf_release(&op->message);
     arena_release(&op->arena);
-    op->kind->free(op);
+    if (op->kind->release) op->kind->release(op);
+    free(op);
 }
 
 /* Removes the oldest operation of the kind that has ended, if there is no room for one more. */
@@ -84,7 +87,7 @@ static void end(struct sched *s, struct operation *op, enum api_operation_state 
     DL_DELETE(s->operations->active, op);
     DL_APPEND(s->operations->ended, op);
 
-    op->kind->report(s, op);
+    if (op->kind->report) op->kind->report(s, op);
     operation_save(s, op);
     operation_kill_tasks(s, op, outcome == API_OPERATION_STATE_SUCCEEDED ? EXIT_MS : 0);
     if (op->claim.state != LOCK_HELD || !op->record.n_tasks) lock_drop(s, &op->claim);
@@ -92,16 +95,23 @@ static void end(struct sched *s, struct operation *op, enum api_operation_state 
     operation_tell_hosts(s, op);
 }
 
-bool operation_wait(struct operation *op, const char *why)
+bool operation_wait(struct operation *op, const char *why, ...)
 {
+    va_list ap;
+    va_start(ap, why);
     buf_reset(&op->message);
-    buf_adds(&op->message, why);
+    buf_vaddf(&op->message, why, ap);
+    va_end(ap);
     return false;
 }
 
-bool operation_fail(struct sched *s, struct operation *op, const char *why)
+bool operation_fail(struct sched *s, struct operation *op, const char *why, ...)
 {
-    (void)operation_wait(op, why);
+    va_list ap;
+    va_start(ap, why);
+    buf_reset(&op->message);
+    buf_vaddf(&op->message, why, ap);
+    va_end(ap);
     end(s, op, API_OPERATION_STATE_FAILED);
     return false;
 }
@@ -132,14 +142,14 @@ void operation_tick_within(struct operation *op, int64_t ms)
 static bool run_step(struct sched *s, struct operation *op)
 {
     const char *obstacle = op->kind->check ? op->kind->check(s, op) : NULL;
-    if (obstacle) return operation_fail(s, op, obstacle);
+    if (obstacle) return operation_fail(s, op, "%s", obstacle);
     if (op->step->run(s, op)) return true;
     if (!operation_is_active(op) || !op->step->limit_ms) return false;
     if (s->mono_ms - op->progress_ms <= op->step->limit_ms) return false;
 
-    const char *awaited = op->message.len ? buf_cstr(&op->message) : "it has made no progress";
-    struct str why = arena_strf(&s->step.scratch, "after %d seconds, %s", op->step->limit_ms / 1000, awaited);
-    return operation_fail(s, op, why.p);
+    const char *awaited =
+        op->message.len ? arena_str(&s->step.scratch, buf_str(&op->message)).p : "it has made no progress";
+    return operation_fail(s, op, "after %d seconds, %s", op->step->limit_ms / 1000, awaited);
 }
 
 void operation_advance(struct sched *s, struct operation *op)
@@ -159,12 +169,28 @@ void operation_advance(struct sched *s, struct operation *op)
     }
     if (!operation_is_active(op)) return;
 
-    op->kind->report(s, op);
+    if (op->kind->report) op->kind->report(s, op);
     if (op->step != first) operation_save(s, op);
     sched_timer_set(s, &op->timer, TIMER_NEEDS_NOTHING, op->tick_ms, on_timer);
 }
 
 /* ---------------- the beginning ---------------- */
+
+void *operation_new(size_t size, const struct operation_kind *kind, const struct api_operation *record)
+{
+    struct operation *op = xcalloc(1, size);
+    op->kind = kind;
+    op->record = *(struct api_operation *)thrift_clone(&api_operation_desc, record, &op->arena);
+    return op;
+}
+
+struct str operation_new_id(struct sched *s)
+{
+    struct str id;
+    do id = uuid_new(&s->rng, &s->step.scratch);
+    while (operation_find(s, id));
+    return id;
+}
 
 void operation_begin(struct sched *s, struct operation *op)
 {
@@ -174,7 +200,7 @@ void operation_begin(struct sched *s, struct operation *op)
     op->began_ms = op->progress_ms = s->mono_ms;
     DL_APPEND(s->operations->active, op);
 
-    op->kind->report(s, op);
+    if (op->kind->report) op->kind->report(s, op);
     operation_save(s, op);
     operation_tell_hosts(s, op);
     operation_wake(s, op);

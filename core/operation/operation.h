@@ -26,7 +26,7 @@ struct operation_step {
 struct operation_kind {
     /* Why the operation must fail now, whatever its step; NULL: it may go on. Optional. */
     const char *(*check)(struct sched *s, struct operation *op);
-    /* Brings the feature's part of the record up to date with the step and the message. */
+    /* Brings the feature's part of the record up to date with the step and the message. May be NULL. */
     void (*report)(struct sched *s, struct operation *op);
     /* The state has just become SUCCEEDED or FAILED. */
     void (*on_end)(struct sched *s, struct operation *op);
@@ -39,8 +39,8 @@ struct operation_kind {
     bool (*pulls_for)(struct sched *s, const struct operation *op, const struct task *t);
     /* Completes "Waiting for ...". */
     struct str (*describe)(const struct operation *op, struct arena *a);
-    /* Frees the struct whose first member it is. */
-    void (*free)(struct operation *op);
+    /* Frees what the struct points to whose first member it is. May be NULL. */
+    void (*release)(struct operation *op);
     bool has_own_history; /* so only the last one that has ended is kept */
 };
 
@@ -94,9 +94,13 @@ void operation_advance(struct sched *s, struct operation *op);
 void operation_wake(struct sched *s, struct operation *op);
 /* For a step that knows when it can go on. */
 void operation_tick_within(struct operation *op, int64_t ms);
+/* Allocates a zeroed struct of this size whose first member is an operation, with a copy of the record. */
+void *operation_new(size_t size, const struct operation_kind *kind, const struct api_operation *record);
+/* An id that no operation has, in the step's scratch memory. */
+struct str operation_new_id(struct sched *s);
 /* Both return false, for a step to return. */
-bool operation_wait(struct operation *op, const char *why);
-bool operation_fail(struct sched *s, struct operation *op, const char *why);
+bool operation_wait(struct operation *op, const char *why, ...) __attribute__((format(printf, 2, 3)));
+bool operation_fail(struct sched *s, struct operation *op, const char *why, ...) __attribute__((format(printf, 3, 4)));
 /* Stores the record. That happens by itself with each new step and state. */
 void operation_save(struct sched *s, struct operation *op);
 /* Walks through the active operations, and then through the others. NULL is the start and the end. */

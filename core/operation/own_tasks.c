@@ -37,7 +37,7 @@ void operations_evict(struct sched *s, struct str host, int64_t began_by_ms, con
 {
     for (struct operation *op = s->operations->active, *next; op; op = next) {
         next = op->next;
-        if (uses_host(op, host) && op->began_ms <= began_by_ms) (void)operation_fail(s, op, why);
+        if (uses_host(op, host) && op->began_ms <= began_by_ms) (void)operation_fail(s, op, "%s", why);
     }
 }
 
@@ -79,10 +79,8 @@ void operation_add_task(struct sched *s, struct operation *op, const struct api_
     assert(operation_is_active(op) && !op->killed_ms);
 
     struct api_operation *r = &op->record;
-    struct api_operation_task *tasks = ARENA_ARRAY(&op->arena, struct api_operation_task, (size_t)r->n_tasks + 1);
-    if (r->n_tasks) memcpy(tasks, r->tasks, r->n_tasks * sizeof(*tasks));
-    tasks[r->n_tasks++] = *(struct api_operation_task *)thrift_clone(&api_operation_task_desc, task, &op->arena);
-    r->tasks = tasks;
+    r->tasks = ARENA_EXTEND(&op->arena, r->tasks, r->n_tasks, 1);
+    r->tasks[r->n_tasks++] = *(struct api_operation_task *)thrift_clone(&api_operation_task_desc, task, &op->arena);
     operation_save(s, op);
 
     /* From now on the task keeps the host busy. */

@@ -34,10 +34,6 @@ struct follower {
     struct arena arena;
 };
 
-struct queued_host {
-    struct map_link by_name; /* first member */
-};
-
 struct per_agent {
     struct map jobs;
     bool has_outdated;
@@ -66,8 +62,7 @@ static void wake(struct sched *s)
 
 static void enqueue(struct map *queue, struct str host)
 {
-    if (map_find(queue, host)) return;
-    struct queued_host *h = map_add_new(queue, host, sizeof(*h));
+    if (!map_find(queue, host)) (void)map_add_new(queue, host, sizeof(struct map_link));
 }
 
 static void visit_soon(struct sched *s, struct str host)
@@ -314,10 +309,9 @@ static bool restore_numbers(struct sched *s, struct follower *f, const struct jo
 static void drop_follower(struct per_agent *p, struct follower *f)
 {
     if (p->next_job == f) p->next_job = (struct follower *)f->by_text.next;
-    map_remove(&p->jobs, &f->by_text);
     if (f->config) config_unref(f->config);
     arena_release(&f->arena);
-    free(f);
+    map_delete(&p->jobs, f);
 }
 
 static void refresh(struct sched *s, struct follower *f)
@@ -369,10 +363,9 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     struct follower *f = p->jobs.first ? find_follower(s, j) : NULL;
     if (!f && !(j && job_follows_agents(j) && j->record_is_checked)) return;
     if (!f) {
-        f = xcalloc(1, sizeof(*f));
+        f = map_add_new(&p->jobs, j->text, sizeof(*f));
         f->key = thrift_clone(&api_job_key_desc, key, &f->arena);
         f->replacing = -1;
-        map_add(&p->jobs, &f->by_text, arena_str(&f->arena, j->text));
     }
     if (!job_follows_agents(j)) {
         drop_follower(p, f);
@@ -383,11 +376,6 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
 }
 
 /* ---------------- work ---------------- */
-
-static struct str text_of(struct buf *b)
-{
-    return (struct str){ b->len ? buf_cstr(b) : NULL, (uint32_t)b->len };
-}
 
 static void end_scan(struct sched *s)
 {
@@ -401,7 +389,7 @@ static void end_scan(struct sched *s)
 static bool begin_next_host(struct sched *s)
 {
     struct per_agent *p = s->per_agent;
-    if (!map_find(&p->due, text_of(&p->host))) holds_settle(s, text_of(&p->host));
+    if (!map_find(&p->due, buf_str_or_unset(&p->host))) holds_settle(s, buf_str_or_unset(&p->host));
     if (p->due.first) {
         buf_set(&p->host, p->due.first->key);
         map_delete(&p->due, p->due.first);
@@ -432,7 +420,7 @@ static void on_work(struct sched *s, struct sched_timer *t)
             return;
         }
         struct follower *f = p->next_job;
-        const struct api_host_attributes *host = store_host(s->store, text_of(&p->host));
+        const struct api_host_attributes *host = store_host(s->store, buf_str_or_unset(&p->host));
         p->next_job = f ? (struct follower *)f->by_text.next : NULL;
         if (!f || !host) continue;
         looks += f->config ? filter_cost(f->config->api) - 1 : 0;
@@ -492,9 +480,8 @@ static bool list_per_agent_job(const struct job *j, void *list)
 }
 
 /* The first offers may come from agents that lack instances, so these jobs cannot wait for the sweep of all records. */
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (ev->type != EV_LEADING) return;
     struct buf list = { 0 };
     store_each_job(s->store, (struct str){ 0 }, list_per_agent_job, &list);
     const struct job *const *jobs = (const struct job *const *)(void *)list.data;
@@ -522,7 +509,7 @@ const struct sched_feature per_agent_feature = {
     .state = FEATURE_STATE(per_agent),
     .init = init,
     .release = release,
-    .on_event = on_event,
+    .on_leading = on_leading,
     .on_task_changed = on_task_changed,
     .on_host_changed = on_host_changed,
     .on_job_changed = on_job_changed,

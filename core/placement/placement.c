@@ -59,7 +59,7 @@ static void release(struct sched *s)
     retained_release(s);
     planned_release_all(s);
     holds_release(s);
-    wakeups_release(s);
+    map_delete_all(&s->placement->wakeups.declined);
     freed_ports_release(s);
     sibling_volumes_forget(s);
     turns_release(s);
@@ -105,25 +105,10 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 static int64_t first_delay(struct sched *s, const struct task *t, bool replayed)
 {
     if (!replayed || hold_of(s, task_job(t), t->instance_id)) return s->config.first_schedule_delay;
-    struct request request;
-    request_init(&request, t->config->api, &s->config);
+    struct request request = request_of(t->config->api, &s->config);
     int64_t window = !request.preemptible ? 0 : s->config.max_reschedule_task_delay_on_startup;
     if (window <= 0) return 0;
     return (int64_t)rng_below(&s->rng, (uint64_t)window);
-}
-
-/* Whether the task was on its way to an agent until this change. */
-static bool has_started(const struct task_changed *c)
-{
-    if (c->from < 0 || !status_in((enum api_schedule_status)c->from, TASKS_STARTING)) return false;
-    return c->deleted || !status_in(c->task->status, TASKS_STARTING);
-}
-
-/* Whether the task was on an agent until this change. */
-static bool has_left_agent(const struct task_changed *c)
-{
-    if (c->from < 0 || !status_in((enum api_schedule_status)c->from, TASKS_SLAVE_ASSIGNED)) return false;
-    return c->deleted || !status_in(c->task->status, TASKS_SLAVE_ASSIGNED);
 }
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
@@ -132,14 +117,14 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     holds_on_task_changed(s, c);
     retained_on_task_changed(s, c);
     if (c->from == API_SCHEDULE_STATUS_PARTITIONED) wakeups_on_change(s);
-    if (has_left_agent(c)) {
+    if (task_has_left(c, TASKS_SLAVE_ASSIGNED)) {
         job_hosts_on_gone(s, c->task);
         outlook_on_task_gone(s, c->task);
         holds_wake(s, c->task->slave_host, c->task->status == API_SCHEDULE_STATUS_LOST ? HOST_CHANGED : HOST_FREED);
         turns_on_gone(s, c->task);
         wakeups_on_change(s);
     }
-    if (has_started(c)) offers_on_started(s, c->task->slave_id);
+    if (task_has_left(c, TASKS_STARTING)) offers_on_started(s, c->task->slave_id);
     if (!c->deleted && c->task->status == API_SCHEDULE_STATUS_PENDING)
         pending_add(s, c->task, first_delay(s, c->task, c->from < 0));
     else if (c->from == API_SCHEDULE_STATUS_PENDING)

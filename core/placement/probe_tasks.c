@@ -35,8 +35,7 @@ static const struct offer *find_offer_of(struct sched *s, struct str agent_id, s
 const struct offer *probe_find_offer(struct sched *s, const struct config *probe, struct str agent_id,
                                      bool *ret_is_coming)
 {
-    struct request r;
-    request_init(&r, probe->api, &s->config);
+    struct request r = request_of(probe->api, &s->config);
     *ret_is_coming = !fit_offers_are_in(s);
     if (agent_id.p) return find_offer_of(s, agent_id, &r, ret_is_coming);
 
@@ -66,8 +65,7 @@ const struct offer *probe_find_offer(struct sched *s, const struct config *probe
 void probe_launch(struct sched *s, struct operation *op, struct launch_task probe)
 {
     const struct task *t = probe.task;
-    struct request r;
-    request_init(&r, t->config->api, &s->config);
+    struct request r = request_of(t->config->api, &s->config);
     struct held_offer *o = offer_of_agent(s, t->slave_id);
     bool fits = choose_resources(s, o, &r);
     assert(fits);

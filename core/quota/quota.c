@@ -75,7 +75,7 @@ static void add_promises_by_task(struct promises *p, struct str role)
         map_add(&seen, ARENA_NEW(&a, struct map_link), j->text);
         (void)add_promises(j, p);
     }
-    table_release(&seen.table);
+    map_clear(&seen);
     arena_release(&a);
 }
 

@@ -30,14 +30,12 @@ struct usage_stat {
 };
 
 struct role_stats {
+    struct map_link by_name; /* first member */
     struct usage_stat v[METRICS];
     struct role_stats *next_changed;
     bool changed;
-    struct map_link by_name;
     struct table_link by_stat;      /* by v[0].stat[0], which several roles may have */
     struct role_stats *prev, *next; /* in usage_stats.unregistered */
-    uint32_t n;
-    char name[];
 };
 
 struct usage_stats {
@@ -58,9 +56,10 @@ static struct str stat_name(struct sched *s, int metric, const struct role_stats
     if (!role)
         name = arena_strf(a, "resources_%s_%s", metrics[metric].name, resources[resource]);
     else if (metric == ALLOCATED)
-        name = arena_strf(a, "quota_per_role_%s_%s", role->name, resources[resource]);
+        name = arena_strf(a, "quota_per_role_%s_%s", role->by_name.key.p, resources[resource]);
     else
-        name = arena_strf(a, "resources_per_role_%s_%s_%s", metrics[metric].name, role->name, resources[resource]);
+        name = arena_strf(a, "resources_per_role_%s_%s_%s", metrics[metric].name, role->by_name.key.p,
+                          resources[resource]);
     for (char *p = (char *)name.p; *p; p++)
         if (*p >= 'A' && *p <= 'Z') *p = (char)(*p - 'A' + 'a');
     return name;
@@ -93,7 +92,7 @@ static void remove_stats(struct sched *s, struct role_stats *role)
     struct role_stats *other = namesake(s->usage_stats, role);
     for (int m = 0; m < METRICS && !other; m++)
         for (int r = 0; r < RESOURCES; r++) stats_remove(s->stats, stat_name(s, m, role, r).p);
-    if (other) usage_stats_role_changed(s, (struct str){ other->name, other->n });
+    if (other) usage_stats_role_changed(s, other->by_name.key);
 }
 
 static void remove_role(struct sched *s, struct role_stats *role)
@@ -102,8 +101,7 @@ static void remove_role(struct sched *s, struct role_stats *role)
         remove_stats(s, role);
     else
         DL_DELETE(s->usage_stats->unregistered, role);
-    map_remove(&s->usage_stats->roles, &role->by_name);
-    free(role);
+    map_delete(&s->usage_stats->roles, role);
 }
 
 /* ---------------- values ---------------- */
@@ -128,7 +126,7 @@ static struct usage measure(const struct sched *s, const struct role *role, stru
 
 static void update(struct sched *s, struct role_stats *r)
 {
-    struct str name = { r->name, r->n };
+    struct str name = r->by_name.key;
     const struct role *role = store_role(s->store, name);
     for (int m = 0; m < METRICS; m++) {
         struct usage now = measure(s, role, name, m), total = s->usage_stats->total[m].value;
@@ -144,14 +142,10 @@ static void update(struct sched *s, struct role_stats *r)
 void usage_stats_role_changed(struct sched *s, struct str role)
 {
     struct usage_stats *u = s->usage_stats;
-    if (u->changed && str_eq((struct str){ u->changed->name, u->changed->n }, role)) return;
-    struct map_link *l = map_find(&u->roles, role);
-    struct role_stats *r = l ? container_of(l, struct role_stats, by_name) : NULL;
+    if (u->changed && str_eq(u->changed->by_name.key, role)) return;
+    struct role_stats *r = (struct role_stats *)map_find(&u->roles, role);
     if (!r) {
-        r = xcalloc(1, sizeof(*r) + role.n + 1);
-        memcpy(r->name, role.p, role.n);
-        r->n = role.n;
-        map_add(&u->roles, &r->by_name, (struct str){ r->name, r->n });
+        r = map_add_new(&u->roles, role, sizeof(*r));
         DL_APPEND(u->unregistered, r);
     }
     if (r->changed) return;
@@ -169,11 +163,7 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
-    for (struct map_link *l = s->usage_stats->roles.first, *next; l; l = next) {
-        next = l->next;
-        free(container_of(l, struct role_stats, by_name));
-    }
-    table_release(&s->usage_stats->roles.table);
+    map_delete_all(&s->usage_stats->roles);
     table_release(&s->usage_stats->by_stat);
 }
 
@@ -190,9 +180,8 @@ static bool quota_found(struct str role, const struct api_resource_aggregate *qu
     return true;
 }
 
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (ev->type != EV_LEADING) return;
     store_each_role(s->store, role_found, s);
     store_each_quota(s->store, quota_found, s);
 }
@@ -200,13 +189,6 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     usage_stats_role_changed(s, task_job(c->task)->role);
-}
-
-/* The timer only causes a step, at whose end the next roles are registered. */
-static void on_next_step(struct sched *s, struct sched_timer *t)
-{
-    (void)s;
-    (void)t;
 }
 
 static void on_step_end(struct sched *s)
@@ -226,12 +208,12 @@ static void on_step_end(struct sched *s)
         table_add(&u->by_stat, &r->by_stat, hash_of_stats(r));
         for (int m = 0; m < METRICS; m++) set(&r->v[m], r->v[m].value);
     }
-    if (u->unregistered) sched_timer_set(s, &u->next_step, TIMER_NEEDS_NOTHING, 1, on_next_step);
+    if (u->unregistered) sched_timer_set(s, &u->next_step, TIMER_NEEDS_NOTHING, 1, NULL);
 }
 
 const struct sched_feature usage_stats_feature = { .state = FEATURE_STATE(usage_stats),
                                                    .init = init,
                                                    .release = release,
-                                                   .on_event = on_event,
+                                                   .on_leading = on_leading,
                                                    .on_task_changed = on_task_changed,
                                                    .on_step_end = on_step_end };

@@ -58,7 +58,7 @@ static uint32_t find_starts(const struct job *j, int64_t starts[LIMIT_JOB_RUNS])
             map_add(&retried, ARENA_NEW(&links, struct map_link), t->ancestor_id);
     }
 
-    while (retried.first) map_remove(&retried, retried.first);
+    map_clear(&retried);
     arena_release(&links);
     return n;
 }

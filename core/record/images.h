@@ -10,13 +10,10 @@
 #define AURORA_CORE_RECORD_IMAGES_H
 
 #include "core/sched/sched_impl.h"
+#include "core/thrift/job_options.h"
 
 /* The name of the task's main image, for either containerizer; unset: it has none. */
 struct str image_name(const struct api_task_config *task);
-static inline bool image_is_for_docker(const struct api_task_config *task)
-{
-    return task->container && task->container->docker;
-}
 /* The name without its tag and its digest. */
 struct str image_repository(struct str name);
 /* Whether the name is an id or has a digest, so that it needs no resolving. */

@@ -183,7 +183,7 @@ static void release(struct sched *s)
 const struct sched_feature record_feature = {
     .state = FEATURE_STATE(records),
     .release = release,
-    .on_event = sweep_on_event,
+    .on_leading = sweep_on_leading,
     .on_task_changed = runs_on_task_changed,
     .on_instances_created = record_on_instances_created,
     .on_step_end = runs_on_step_end,

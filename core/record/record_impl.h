@@ -80,6 +80,6 @@ void runs_on_task_changed(struct sched *s, const struct task_changed *c);
 void runs_on_step_end(struct sched *s);
 
 /* ---- sweep.c ---- */
-void sweep_on_event(struct sched *s, const struct sched_event *ev);
+void sweep_on_leading(struct sched *s);
 
 #endif

@@ -83,9 +83,8 @@ static void sweep_batch(struct sched *s, struct sched_timer *t)
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, delay_ms, sweep_batch);
 }
 
-void sweep_on_event(struct sched *s, const struct sched_event *ev)
+void sweep_on_leading(struct sched *s)
 {
-    if (ev->type != EV_LEADING) return;
     struct records *p = s->records;
     p->has_checked_all = !store_next_job(s->store, NULL);
     sched_timer_set(s, &p->timer, TIMER_NEEDS_FRAMEWORK,

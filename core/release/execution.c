@@ -2,7 +2,6 @@
 #include "core/release/release_impl.h"
 
 #include "core/base/logline.h"
-#include "core/base/uuid.h"
 #include "core/deploy/openings.h"
 #include "core/gate/gate.h"
 #include "core/jobs/checks.h"
@@ -133,7 +132,7 @@ bool execution_wait(struct sched *s, struct execution *x, const struct api_job_k
     x->waits.all++;
     x->waits.idle += is_idle(s, job);
     if (!why.n) why = STR("Its update is in progress.");
-    return operation_wait(&x->op, arena_strf(&s->step.scratch, "%.*s: %.*s", STR_ARG(job->name), STR_ARG(why)).p);
+    return operation_wait(&x->op, "%.*s: %.*s", STR_ARG(job->name), STR_ARG(why));
 }
 
 bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job)
@@ -254,7 +253,7 @@ static void leave_and_conclude(struct sched *s, struct execution *x, struct api_
 void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure)
 {
     leave_and_conclude(s, x, failure);
-    (void)operation_fail(s, &x->op, failure.reason.p);
+    (void)operation_fail(s, &x->op, "%s", failure.reason.p);
 }
 
 /* ---------------- giving way ---------------- */
@@ -465,8 +464,7 @@ static bool confirm_rollback(struct sched *s, struct operation *op)
         op->claim.scope = LOCK_JOBS;
         const struct lock_claim *other = lock_holder_against(s, &op->claim);
         if (!other || other->scope == LOCK_DUMP) return services_judge(s, x, ROUND_FINAL);
-        (void)operation_wait(op,
-                             arena_strf(&s->step.scratch, "It waits for the end of %s.", lock_explain(s, other).p).p);
+        (void)operation_wait(op, "It waits for the end of %s.", lock_explain(s, other).p);
         return excuse_services(s, x);
     }
 
@@ -539,26 +537,18 @@ static struct str describe(const struct operation *op, struct arena *a)
     return arena_strf(a, "the check of an image of %s", job_key_text(op->record.application, a).p);
 }
 
-static void free_execution(struct operation *op)
-{
-    free(op);
-}
-
 static const struct operation_kind release_kind = { .check = end_for_recovery,
                                                     .report = report,
                                                     .on_end = on_end,
                                                     .on_room = copy_on_task_gone,
                                                     .pulls_for = pulls_for,
                                                     .describe = describe,
-                                                    .free = free_execution,
                                                     .has_own_history = true };
 
 /* Allocates an execution. `stored` is NULL for an inherited operation that will only be ended or removed. */
 static struct execution *new_execution(const struct api_operation *record, const struct api_stored_release *stored)
 {
-    struct execution *x = xcalloc(1, sizeof(*x));
-    x->op.kind = &release_kind;
-    x->op.record = *(struct api_operation *)thrift_clone(&api_operation_desc, record, &x->op.arena);
+    struct execution *x = operation_new(sizeof(*x), &release_kind, record);
     if (!stored) return x;
 
     x->stored = thrift_clone(&api_stored_release_desc, stored, &x->op.arena);
@@ -569,11 +559,8 @@ static struct execution *new_execution(const struct api_operation *record, const
 
 static struct execution *begin_operation(struct sched *s, const struct api_stored_release *stored)
 {
-    char id[UUID_SIZE];
-    do uuid_random(id, &s->rng);
-    while (operation_find(s, str_c(id)));
 
-    struct api_operation record = { .id = str_c(id), .application = stored->info->application };
+    struct api_operation record = { .id = operation_new_id(s), .application = stored->info->application };
     struct execution *x = new_execution(&record, stored);
     x->op.step = steps;
     operation_begin(s, &x->op);

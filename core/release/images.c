@@ -72,7 +72,7 @@ static const struct pull_result *ask(struct sched *s, struct execution *x, const
     struct pull_result result = pull_ask(s, &request);
     if (result.state == PULL_UNDER_WAY) {
         struct str why = arena_strf(&s->step.scratch, "%.*s: Its image is being pulled.", STR_ARG(job->job->name));
-        (void)operation_wait(&x->op, why.p);
+        (void)operation_wait(&x->op, "%s", why.p);
         return NULL;
     }
 

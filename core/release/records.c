@@ -379,9 +379,7 @@ void member_join(struct sched *s, const struct api_job_key *application, const s
     if (is_member) return;
 
     struct api_stored_application *app = application_load(s, application);
-    struct str *names = ARENA_ARRAY(&s->step.scratch, struct str, app->n_job_names + 1);
-    for (uint32_t i = 0; i < app->n_job_names; i++) names[i] = app->job_names[i];
-    names[app->n_job_names++] = job->name;
-    app->job_names = names;
+    app->job_names = ARENA_EXTEND(&s->step.scratch, app->job_names, app->n_job_names, 1);
+    app->job_names[app->n_job_names++] = job->name;
     application_save(s, app);
 }

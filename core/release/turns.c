@@ -62,9 +62,7 @@ bool execution_has_lock(struct sched *s, struct execution *x)
 
     claim->scope = release_scope(s, x->release, execution_request(s, x));
     const struct lock_claim *obstacle = lock_take(s, claim);
-    if (obstacle)
-        return operation_wait(
-            &x->op, arena_strf(&s->step.scratch, "It waits for the end of %s.", lock_explain(s, obstacle).p).p);
+    if (obstacle) return operation_wait(&x->op, "It waits for the end of %s.", lock_explain(s, obstacle).p);
     x->waits.all--;
     return true;
 }

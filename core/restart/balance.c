@@ -169,7 +169,7 @@ void balance_free(struct balance *b)
 {
     if (!b) return;
     for (struct site *site = (struct site *)b->sites.first; site; site = next_site(site)) free(site->instances);
-    table_release(&b->sites.table);
+    map_clear(&b->sites);
     aggregate_release(&b->job);
     aggregate_release(&b->extras);
     buf_release(&b->last_host);

@@ -90,11 +90,8 @@ static void warn_of_obstacles(struct command *c, const struct api_job_restart *r
 /* `id` may be unset. */
 static struct api_job_restart new_restart(struct command *c, struct str id, struct api_restart_settings *settings)
 {
-    char uuid[UUID_SIZE];
-    uuid_random(uuid, &c->s->rng);
-    struct api_job_restart r = { .id = id.n ? id : arena_str(c->a, str_c(uuid)),
-                                 .user = command_user(c),
-                                 .settings = settings };
+    struct str uuid = uuid_new(&c->s->rng, c->a);
+    struct api_job_restart r = { .id = id.n ? id : uuid, .user = command_user(c), .settings = settings };
     THRIFT_SET(&r, state, API_RESTART_STATE_RUNNING);
     r.has_waiting = r.has_current = r.has_failed = true;
     return r;
@@ -135,9 +132,9 @@ static bool restart_has_consent(struct command *c, const struct api_restart_job_
     return plan_settle(c, &plan);
 }
 
-void restart_start(struct command *c, const struct api_restart_job_args *request)
+void cmd_restart_job(struct command *c)
 {
-    struct api_restart_job_args *args = thrift_clone(&api_restart_job_args_desc, request, c->a);
+    struct api_restart_job_args *args = thrift_clone(&api_restart_job_args_desc, c->args, c->a);
     struct api_restart_settings *sent = args->settings;
     args->settings = NULL; /* only the instances are normalized: the settings must keep what is unset */
     thrift_normalize(&api_restart_job_args_desc, args, c->a);
@@ -172,11 +169,6 @@ void restart_start(struct command *c, const struct api_restart_job_args *request
         return;
     }
     begin_restart(c, args->job, &r);
-}
-
-void cmd_restart_job(struct command *c)
-{
-    restart_start(c, c->args);
 }
 
 void cmd_rebalance_job(struct command *c)

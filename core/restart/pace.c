@@ -155,18 +155,11 @@ static struct wish wish_to_restart(struct sched *s, struct pacer *p, const struc
     return w;
 }
 
-static bool is_waiting(const struct api_job_restart *r, int32_t id)
-{
-    for (uint32_t i = 0; i < r->n_waiting; i++)
-        if (r->waiting[i].first <= id && id <= r->waiting[i].last) return true;
-    return false;
-}
-
 static void review_wish(struct sched *s, struct replacement *wish)
 {
     const struct task *t = wish->wish.task;
     const struct api_job_restart *r = restart_running(store_job_of(t));
-    if (!r || !is_waiting(r, t->instance_id)) {
+    if (!r || !ranges_have(r->waiting, r->n_waiting, t->instance_id)) {
         wish->wish.turn = WISH_DROPPED;
         return;
     }
@@ -520,10 +513,9 @@ const struct task *restart_next_task(const struct sched *s, const struct job *j,
 static void drop_pacer(struct sched *s, struct pacer *p)
 {
     sched_timer_cancel(s, &p->timer);
-    map_remove(&s->restarts->pacers, &p->by_text);
     balance_free(p->balance);
     arena_release(&p->arena);
-    free(p);
+    map_delete(&s->restarts->pacers, p);
 }
 
 static void on_look(struct sched *s, struct sched_timer *timer)
@@ -565,9 +557,8 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     /* One that has ended must still give up the room that it holds. */
     if (!p && !restart_running(j)) return;
     if (!p) {
-        p = xcalloc(1, sizeof(*p));
+        p = map_add_new(&s->restarts->pacers, j->text, sizeof(*p));
         p->key = thrift_clone(&api_job_key_desc, key, &p->arena);
-        map_add(&s->restarts->pacers, &p->by_text, arena_str(&p->arena, j->text));
     }
     pacer_look_within(s, p, 1);
 }

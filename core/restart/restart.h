@@ -49,8 +49,6 @@ void restart_describe(const struct sched *s, const struct api_job_record *record
 
 /* ---------------- commands.c ---------------- */
 
-/* What restartJob does. */
-void restart_start(struct command *c, const struct api_restart_job_args *request);
 /* Ends the job's running restart. `cause` completes "Aborted ...". Returns the restart, in the step's scratch
  * memory. */
 const struct api_job_restart *restart_abort(struct sched *s, const struct api_job_key *key, struct str cause);

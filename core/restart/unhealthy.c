@@ -82,9 +82,8 @@ static void restart_next(struct sched *s, const struct job *j)
 static void forget_job(struct sched *s, struct ailing_job *a)
 {
     sched_timer_cancel(s, &a->timer);
-    map_remove(&s->ailing_jobs, &a->by_text);
     arena_release(&a->arena);
-    free(a);
+    map_delete(&s->ailing_jobs, a);
 }
 
 /* No event tells that a task has been unhealthy for long enough. */
@@ -113,9 +112,8 @@ static void watch_job(struct sched *s, const struct api_job_key *key)
     const struct job *j = store_job(s->store, key);
     if (!j || !j->n_unhealthy || map_find(&s->ailing_jobs, j->text)) return;
 
-    struct ailing_job *a = xcalloc(1, sizeof(*a));
+    struct ailing_job *a = map_add_new(&s->ailing_jobs, j->text, sizeof(*a));
     a->key = thrift_clone(&api_job_key_desc, key, &a->arena);
-    map_add(&s->ailing_jobs, &a->by_text, arena_str(&a->arena, j->text));
     sched_timer_set(s, &a->timer, TIMER_NEEDS_FRAMEWORK, LOOK_MS, on_look);
 }
 

@@ -114,9 +114,7 @@ bool routes_admit(struct command *c, const struct api_task_config *task, enum ro
         if (other) return REJECT(c, "Host %s must have the same \"certificate\" as in %s.", r->host.p, other);
     }
 
-    if (added.n) {
-        buf_set(&c->s->routes->admitted, job_key_text(task->job, c->a));
-    }
+    if (added.n) buf_set(&c->s->routes->admitted, job_key_text(task->job, c->a));
 
     /* A new leader does not know yet which of the routes it has counted. */
     return !routes_are_ready(c->s) || limits_allow(c, added);

@@ -70,9 +70,7 @@ struct host_tls routes_host_tls(const struct sched *s, struct str host)
 static struct api_route_host *edit_host(struct sched *s, struct str host, uint32_t n)
 {
     struct api_route_host *h = thrift_clone(&api_route_host_desc, route_host(s, host), &s->step.scratch);
-    struct api_route_claim *claims = ARENA_ARRAY(&s->step.scratch, struct api_route_claim, h->n_claims + n);
-    for (uint32_t i = 0; i < h->n_claims; i++) claims[i] = h->claims[i];
-    THRIFT_SET(h, claims, claims);
+    THRIFT_SET(h, claims, ARENA_EXTEND(&s->step.scratch, h->claims, h->n_claims, n));
     s->step.sla_looks += (h->n_claims + 1) * CLAIM_LOOKS;
     return h;
 }
@@ -84,8 +82,7 @@ static void save_host(struct sched *s, struct str host, struct api_route_host *h
 
     if (h->n_claims) {
         if (thrift_compare(&api_route_host_desc, h, route_host(s, host)) == 0) return;
-        struct api_feature_record record = { .key = host, .route_host = h };
-        THRIFT_SET(&record, kind, API_RECORD_KIND_ROUTE_HOST);
+        struct api_feature_record record = { .kind = API_RECORD_KIND_ROUTE_HOST, .key = host, .route_host = h };
         step_save_record(&s->step, &record);
     } else if (store_record(s->store, API_RECORD_KIND_ROUTE_HOST, host)) {
         step_remove_record(&s->step, API_RECORD_KIND_ROUTE_HOST, host);

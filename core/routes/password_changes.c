@@ -198,7 +198,7 @@ void passwords_follow_ports(struct sched *s, const struct api_job_key *key, stru
 
     for (const struct api_route *r = routes.v; r < routes.v + routes.n; r++) {
         const struct api_route *before = route_serving(old, r->host, r->path);
-        if (!r->port.p || !before || !before->port.p || leads_to_port(routes, before->port)) continue;
+        if (!r->port.p || !before || !before->port.p || routes_lead_to_port(routes, before->port)) continue;
         for (uint32_t i = 0; i < access->n_passwords; i++) {
             struct api_route_password copy = own.v[i];
             if (!str_eq(copy.port, before->port) || password_find(own, r->port, copy.path)) continue;

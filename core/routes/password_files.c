@@ -164,7 +164,7 @@ static bool has_port_of(const struct file_job *job, const struct api_route *rout
 {
     if (route->redirect.p) return false;
     if (str_eq(p->port, route->port)) return true;
-    return !leads_to_port(job->routes, p->port) && !leads_to_port(job->served, route->port);
+    return !routes_lead_to_port(job->routes, p->port) && !routes_lead_to_port(job->served, route->port);
 }
 
 /* Whether the route would publish what the job now serves only with a password. */
@@ -286,7 +286,7 @@ static void name_password(struct reading *x, struct password_list *all, const st
 static void guard_earlier_ports(struct password_list *own, const struct file_job *job, const struct api_route *named)
 {
     for (const struct api_route *old = job->served.v; old < job->served.v + job->served.n; old++) {
-        if (!old->port.p || leads_to_port(job->routes, old->port) || password_find(*own, old->port, named->path))
+        if (!old->port.p || routes_lead_to_port(job->routes, old->port) || password_find(*own, old->port, named->path))
             continue;
         const struct api_route *successor = route_serving(job->routes, old->host, old->path);
         if (!successor || !str_eq(successor->port, named->port)) continue;
@@ -385,9 +385,8 @@ static void list_hosts(const struct reading *x, const struct file_job *job, stru
                        struct api_access_change *change)
 {
     for (const struct api_route *r = routes.v; r < routes.v + routes.n; r++) {
-        bool is_new = is_guarded_host(x, job, r->host);
-        for (uint32_t i = 0; is_new && i < change->n_hosts; i++) is_new = !str_eq(change->hosts[i], r->host);
-        if (is_new) change->hosts[change->n_hosts++] = r->host;
+        if (is_guarded_host(x, job, r->host) && !strs_contain(change->hosts, change->n_hosts, r->host))
+            change->hosts[change->n_hosts++] = r->host;
     }
 }
 

@@ -65,13 +65,6 @@ static bool are_whole(struct password_list all)
     return true;
 }
 
-static void *with_capacity(const void *items, uint32_t n, uint32_t more, size_t size, struct arena *a)
-{
-    void *larger = arena_alloc(a, ((size_t)n + more + 1) * size);
-    if (n) memcpy(larger, items, n * size);
-    return larger;
-}
-
 /* Returns whether that has changed the store. It stores a deep copy, since the old record is freed. */
 static bool save(struct sched *s, struct api_feature_record *wanted)
 {
@@ -102,10 +95,8 @@ struct api_job_access *job_access_edit(struct sched *s, const struct api_job_key
     struct arena *a = &s->step.scratch;
     const struct api_job_access blank = { .job = (struct api_job_key *)key }, *stored = job_access(s->store, key);
     struct api_job_access *access = thrift_clone(&api_job_access_desc, stored ? stored : &blank, a);
-    THRIFT_SET(access, passwords,
-               with_capacity(access->passwords, access->n_passwords, n, sizeof(*access->passwords), a));
-    THRIFT_SET(access, open_routes,
-               with_capacity(access->open_routes, access->n_open_routes, n, sizeof(*access->open_routes), a));
+    THRIFT_SET(access, passwords, ARENA_EXTEND(a, access->passwords, access->n_passwords, n + 1));
+    THRIFT_SET(access, open_routes, ARENA_EXTEND(a, access->open_routes, access->n_open_routes, n + 1));
     return access;
 }
 
@@ -148,8 +139,7 @@ struct password_list host_passwords_edit(struct sched *s, struct str host, struc
     struct password_list stored = host_passwords(s, host, role);
     struct api_host_passwords holder = { .has_passwords = true, .passwords = stored.v, .n_passwords = stored.n };
     const struct api_host_passwords *copy = thrift_clone(&api_host_passwords_desc, &holder, &s->step.scratch);
-    return (struct password_list){ with_capacity(copy->passwords, stored.n, n, sizeof(*stored.v), &s->step.scratch),
-                                   stored.n };
+    return (struct password_list){ ARENA_EXTEND(&s->step.scratch, copy->passwords, stored.n, n + 1), stored.n };
 }
 
 void host_passwords_save(struct sched *s, struct str host, struct str role, struct password_list all)
@@ -170,9 +160,7 @@ void host_passwords_save(struct sched *s, struct str host, struct str role, stru
 
 static bool change_names_host(const struct api_job_access *access, struct str host)
 {
-    for (uint32_t i = 0; access && access->change && i < access->change->n_hosts; i++)
-        if (str_eq(access->change->hosts[i], host)) return true;
-    return false;
+    return access && access->change && strs_contain(access->change->hosts, access->change->n_hosts, host);
 }
 
 void host_passwords_tidy(struct sched *s, struct str host)

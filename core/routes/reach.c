@@ -1,5 +1,6 @@
 #include "core/routes/reach.h"
 
+#include "core/base/order.h"
 #include "core/routes/routes_impl.h"
 
 #include <stdlib.h>
@@ -18,11 +19,6 @@ struct edge_report {
     struct arena arena;
 };
 
-static int compare_ids(const void *a, const void *b)
-{
-    return str_cmp(*(const struct str *)a, *(const struct str *)b);
-}
-
 void reach_note_edge(struct sched *s, struct str name, const struct api_edge_request *request)
 {
     struct edge_report *e = (struct edge_report *)map_find(&s->routes->edges, name);
@@ -36,7 +32,7 @@ void reach_note_edge(struct sched *s, struct str name, const struct api_edge_req
     e->n_unreached = request->n_unreached_tasks;
     e->unreached = ARENA_ARRAY(&e->arena, struct str, e->n_unreached + 1);
     for (uint32_t i = 0; i < e->n_unreached; i++) e->unreached[i] = arena_str(&e->arena, request->unreached_tasks[i]);
-    qsort(e->unreached, e->n_unreached, sizeof(*e->unreached), compare_ids);
+    qsort(e->unreached, e->n_unreached, sizeof(*e->unreached), compare_str);
 
     e->n_failing = 0;
     e->failing = ARENA_ARRAY(&e->arena, struct str, LIMIT_UNREACHABLE_PORTS);
@@ -51,9 +47,8 @@ void reach_forget_edge(struct sched *s, struct str name)
 {
     struct edge_report *e = (struct edge_report *)map_find(&s->routes->edges, name);
     if (!e) return;
-    map_remove(&s->routes->edges, &e->by_name);
     arena_release(&e->arena);
-    free(e);
+    map_delete(&s->routes->edges, e);
 }
 
 bool any_edge_is_known(const struct sched *s)
@@ -81,13 +76,6 @@ bool edges_would_follow(const struct sched *s, const struct task *t)
     return false;
 }
 
-static bool keeps_failing(const struct edge_report *e, const struct task *t)
-{
-    for (uint32_t i = 0; i < e->n_failing; i++)
-        if (str_eq(e->failing[i], store_job_of(t)->text)) return true;
-    return false;
-}
-
 struct task_reach reach_of_task(const struct sched *s, const struct task *t)
 {
     struct task_reach result = { .reach = REACH_EVERY_EDGE };
@@ -100,13 +88,13 @@ struct task_reach reach_of_task(const struct sched *s, const struct task *t)
         if (s->mono_ms - e->heard_ms > EDGE_CONTACT_MS) continue;
 
         bool is_unreached =
-            is_current(s, e) && bsearch(&t->id, e->unreached, e->n_unreached, sizeof(*e->unreached), compare_ids);
+            is_current(s, e) && bsearch(&t->id, e->unreached, e->n_unreached, sizeof(*e->unreached), compare_str);
         bool has_job = is_current(s, e) && job && !job->is_queued && e->version >= job->entry.version;
         if (has_job && !is_unreached) {
             is_reached = true;
         } else if (!result.has_failed) {
             result.edge = l->key;
-            result.has_failed = is_unreached && keeps_failing(e, t);
+            result.has_failed = is_unreached && strs_contain(e->failing, e->n_failing, store_job_of(t)->text);
         }
     }
 

@@ -129,13 +129,6 @@ static inline bool is_first_of_host(struct route_list routes, uint32_t i)
     return true;
 }
 
-static inline bool leads_to_port(struct route_list routes, struct str port)
-{
-    for (uint32_t i = 0; i < routes.n; i++)
-        if (str_eq(routes.v[i].port, port)) return true;
-    return false;
-}
-
 static inline bool job_has_ended(const struct sched *s, const struct api_job_key *key)
 {
     const struct job *j = store_job(s->store, key);

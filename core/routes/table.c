@@ -219,8 +219,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (!job || !job->routes.n) return;
 
     const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
-    bool was_listed = c->from >= 0 && status_in((enum api_schedule_status)c->from, listed);
-    bool is_listed = was_listed || status_in(c->task->status, listed);
+    bool is_listed = task_was_in(c, listed) || status_in(c->task->status, listed);
     if (!is_listed && !lacks_instance(store_job(s->store, job->key))) return;
     feed_note_change(&s->routes->feed, &job->entry);
     if (job->takes_over) queue_review(s->routes, job);

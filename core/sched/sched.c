@@ -234,7 +234,10 @@ void sched_step(struct sched *s, const struct sched_event *ev, struct sched_upda
     s->step.refers_to_configs = s->config.dlog_config_references && !sched_group_is_mixed(s);
     handle(s, ev);
     for (const struct sched_feature *const *m = sched_features; *m && ev->type != EV_TIMER; m++)
-        if ((*m)->on_event) (*m)->on_event(s, ev);
+        if ((*m)->on_event)
+            (*m)->on_event(s, ev);
+        else if ((*m)->on_leading && ev->type == EV_LEADING)
+            (*m)->on_leading(s);
     changes_announce(s);
     for (const struct sched_feature *const *m = sched_features; *m; m++)
         if ((*m)->on_step_end) (*m)->on_step_end(s);

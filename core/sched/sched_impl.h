@@ -25,6 +25,16 @@ struct task_changed {
     bool is_rewrite; /* it has no new event: task_rewrite(), task_set_command_runs() */
 };
 
+static inline bool task_was_in(const struct task_changed *c, uint32_t states)
+{
+    return c->from >= 0 && status_in((enum api_schedule_status)c->from, states);
+}
+
+static inline bool task_has_left(const struct task_changed *c, uint32_t states)
+{
+    return task_was_in(c, states) && (c->deleted || !status_in(c->task->status, states));
+}
+
 struct host_changed {
     struct str host; /* store_host() knows the new attributes and mode */
     bool is_new;
@@ -53,6 +63,7 @@ struct sched_feature {
     void (*release)(struct sched *s);
     /* Every event but EV_TIMER, after the engine has handled it. */
     void (*on_event)(struct sched *s, const struct sched_event *ev);
+    void (*on_leading)(struct sched *s); /* in place of on_event(), for a feature that needs only EV_LEADING */
     void (*on_task_changed)(struct sched *s, const struct task_changed *c);
     void (*on_host_changed)(struct sched *s, const struct host_changed *c);
     /* These two are called immediately, and must not change tasks. See instances_created() and job_changed(). */
@@ -88,7 +99,8 @@ struct sched_timer {
     sched_timer_fn fire;
 };
 
-/* Sets or moves t. A delay below 0 counts as 0, one above LIMIT_TIMER_DELAY_MS as that. */
+/* Sets or moves t. A delay below 0 counts as 0, one above LIMIT_TIMER_DELAY_MS as that. Without `fire`, it only
+ * causes a step. */
 void sched_timer_set(struct sched *s, struct sched_timer *t, enum timer_needs needs, int64_t delay_ms,
                      sched_timer_fn fire);
 void sched_timer_cancel(struct sched *s, struct sched_timer *t);

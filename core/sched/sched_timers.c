@@ -7,7 +7,6 @@
 void sched_timer_set(struct sched *s, struct sched_timer *t, enum timer_needs needs, int64_t delay_ms,
                      sched_timer_fn fire)
 {
-    assert(fire);
     sched_timer_cancel(s, t);
     if (delay_ms < 0) delay_ms = 0;
     if (delay_ms > LIMIT_TIMER_DELAY_MS) delay_ms = LIMIT_TIMER_DELAY_MS;
@@ -39,6 +38,6 @@ bool sched_timers_run_one(struct sched *s)
     struct timer *t = timers_pop(next_heap(s), s->mono_ms);
     if (!t) return false;
     struct sched_timer *st = container_of(t, struct sched_timer, timer);
-    st->fire(s, st);
+    if (st->fire) st->fire(s, st);
     return true;
 }

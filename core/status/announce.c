@@ -195,10 +195,9 @@ static void await_first_round(struct sched *s, struct sched_timer *t)
         sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, SETTLE_MS, await_first_round);
 }
 
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (ev->type == EV_LEADING)
-        sched_timer_set(s, &s->verdicts->first_round, TIMER_NEEDS_FRAMEWORK, SETTLE_MS, await_first_round);
+    sched_timer_set(s, &s->verdicts->first_round, TIMER_NEEDS_FRAMEWORK, SETTLE_MS, await_first_round);
 }
 
 static int64_t count_jobs_in_state(void *arg)
@@ -229,7 +228,7 @@ const struct sched_feature verdict_feature = {
     .state = FEATURE_STATE(verdicts),
     .init = init,
     .release = release,
-    .on_event = on_event,
+    .on_leading = on_leading,
     .on_task_changed = on_task_changed,
     .on_job_changed = on_job_changed,
 };

@@ -157,9 +157,9 @@ static int64_t count_notices(void *sched)
 
 /* ---------------- the feature ---------------- */
 
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (ev->type != EV_LEADING || has_stored_secrets(s)) return;
+    if (has_stored_secrets(s)) return;
     s->notices->is_at_stopped_jobs = false;
     walk_from(s, store_next_job(s->store, NULL));
 }
@@ -182,5 +182,5 @@ const struct sched_feature notices_feature = {
     .state = FEATURE_STATE(notices),
     .init = init,
     .release = release,
-    .on_event = on_event,
+    .on_leading = on_leading,
 };

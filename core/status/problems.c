@@ -188,11 +188,10 @@ static struct entry *begin_problem(struct sched *s, enum problem_kind kind, stru
 static void free_entry(struct problems *all, struct entry *e)
 {
     cursors_skip(all->cursors, e, e->by_id.next);
-    map_remove(&all->entries, &e->by_id);
     buf_release(&e->id);
     buf_release(&e->path);
     buf_release(&e->reason);
-    free(e);
+    map_delete(&all->entries, e);
 }
 
 void problem_end(struct sched *s, enum problem_kind kind, struct str subject)

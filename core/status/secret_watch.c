@@ -35,10 +35,9 @@ static struct config *latest_config(const struct job *j)
 
 static void remove_user(struct secret_watch *w, struct secret_user *user)
 {
-    map_remove(&w->users, &user->by_text);
     config_unref(user->config);
     buf_release(&user->problem);
-    free(user);
+    map_delete(&w->users, user);
 }
 
 /* ---------------- the sweep ---------------- */

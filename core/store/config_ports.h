@@ -41,4 +41,12 @@ const struct config_ports *config_ports_decode(const struct api_task_config *tas
 /* Counts the fixed ports of a new config, or of one that is freed (sign -1). */
 void fixed_ports_count(struct fixed_port_counts *counts, const struct config *c, int sign);
 
+/* `ports` may be NULL. */
+static inline bool config_ports_fix(const struct config_ports *ports, int32_t number)
+{
+    for (uint32_t i = 0; ports && i < ports->n_fixed; i++)
+        if (ports->fixed[i].number == (uint32_t)number) return true;
+    return false;
+}
+
 #endif

@@ -251,6 +251,8 @@ const struct task *store_job_latest_task(const struct job *j);
 int64_t store_job_created_ms(const struct job *j, int64_t max_ms);
 /* The task of an instance that has not ended. */
 const struct task *store_job_instance(const struct job *j, int32_t instance_id);
+/* The same by the key of the job, which need not exist. */
+const struct task *store_instance(const struct store *s, const struct api_job_key *job, int32_t instance_id);
 /* The highest instance id of a task that has not ended. There must be such a task. */
 int32_t store_job_last_instance(const struct job *j);
 /* Walks through the job's active tasks, the most recently changed first. t is NULL, or the previous result. */

@@ -248,6 +248,12 @@ const struct task *store_job_instance(const struct job *j, int32_t id)
     return slot ? slot->task : NULL;
 }
 
+const struct task *store_instance(const struct store *s, const struct api_job_key *job, int32_t id)
+{
+    const struct job *j = store_job(s, job);
+    return j ? store_job_instance(j, id) : NULL;
+}
+
 int32_t store_job_last_instance(const struct job *j)
 {
     return instances_highest(&((const struct job_entry *)j)->instances);

@@ -103,9 +103,8 @@ static struct instance *instance_new(struct sched *s, const struct task *t)
 static void instance_free(struct sched *s, struct instance *in)
 {
     sched_timer_cancel(s, &in->follow_up);
-    map_remove(&s->members, &in->by_id);
     arena_release(&in->arena);
-    free(in);
+    map_delete(&s->members, in);
 }
 
 static struct member *member_of(const struct instance *in, struct str id)

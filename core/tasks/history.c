@@ -128,7 +128,7 @@ static void history_on_task_changed(struct sched *s, const struct task_changed *
 {
     if (c->deleted) forget_deleted(s, c->task->id);
     if (c->deleted || !status_in(c->task->status, TASKS_TERMINAL)) return;
-    if (c->from >= 0 && status_in((enum api_schedule_status)c->from, TASKS_TERMINAL)) return;
+    if (task_was_in(c, TASKS_TERMINAL)) return;
     /* Only of a task that was replayed can time have passed; the clock of the leader before us may have been wrong. */
     int64_t age = c->from < 0 ? s->wall_ms - task_last_event_ms(c->task) : 0;
     if (age < 0) age = 0;

@@ -10,11 +10,6 @@
 
 #include <assert.h>
 
-static bool ends_with(struct str text, struct str end)
-{
-    return text.n >= end.n && memcmp(text.p + text.n - end.n, end.p, end.n) == 0;
-}
-
 bool status_reports_memory_kill(const struct status_update *u)
 {
     return str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY"));
@@ -65,7 +60,7 @@ static struct str out_of_memory(const struct status_update *u, const struct task
 static bool has_overfilled_volume(const struct status_update *u)
 {
     struct str rest = u->message;
-    return u->exceeded_volume || ends_with(str_cut(&rest, ':'), STR("in the volume"));
+    return u->exceeded_volume || str_has_suffix(str_cut(&rest, ':'), STR("in the volume"));
 }
 
 struct str status_message(const struct status_update *u, const struct task *t, struct str sidecar, int64_t now_ms,
@@ -103,14 +98,14 @@ struct str status_message(const struct status_update *u, const struct task *t, s
 
     if (is_out_of_disk && has_overfilled_volume(u)) {
         struct str text = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES / 2);
-        if (ends_with(text, STR("."))) text.n--;
+        if (str_has_suffix(text, STR("."))) text.n--;
         return arena_strf(
             a, "%.*s. " MESSAGE_VOLUME_OVERFULL ": raise \"data.size\" above that usage, and run the job file again.",
             STR_ARG(text));
     }
 
     /* An agent names only the sum: "Disk usage (130MB) exceeds quota (128MB)". mesos/output/watch.c adds the rest. */
-    if (is_out_of_disk && ends_with(u->message, STR("B)"))) {
+    if (is_out_of_disk && str_has_suffix(u->message, STR("B)"))) {
         struct str text = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES / 2);
         return arena_strf(a,
                           "%.*s. The last line of the task's stderr says what used it. If it does not, the agent "
@@ -121,7 +116,7 @@ struct str status_message(const struct status_update *u, const struct task *t, s
     /* The agent puts the cause after the sandbox's long path. */
     struct str role = t->config->api->job->role;
     bool lacks_account =
-        u->source == SOURCE_SLAVE && ends_with(u->message, arena_strf(a, "No such user '%.*s'", STR_ARG(role)));
+        u->source == SOURCE_SLAVE && str_has_suffix(u->message, arena_strf(a, "No such user '%.*s'", STR_ARG(role)));
     if (lacks_account && config_plan(t->config)->kind == LAUNCH_DOCKER)
         return arena_strf(
             a,
@@ -133,7 +128,7 @@ struct str status_message(const struct status_update *u, const struct task *t, s
                           STR_ARG(t->slave_host));
 
     /* The master calls its pings of an agent a health check. */
-    if (u->source == SOURCE_MASTER && ends_with(u->message, STR("health check timed out")))
+    if (u->source == SOURCE_MASTER && str_has_suffix(u->message, STR("health check timed out")))
         return arena_strf(a, "Agent %.*s stopped responding to the Mesos master.", STR_ARG(t->slave_host));
 
     return utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES);

@@ -96,9 +96,8 @@ static void search_batch(struct sched *s, struct sched_timer *timer)
         sched_timer_set(s, timer, TIMER_NEEDS_FRAMEWORK, 1, search_batch);
 }
 
-static void on_event(struct sched *s, const struct sched_event *ev)
+static void on_leading(struct sched *s)
 {
-    if (ev->type != EV_LEADING) return;
     store_walk_begin(s->store, &s->time_limits->walk);
     search_batch(s, &s->time_limits->walk_timer);
 }
@@ -113,6 +112,6 @@ static void release(struct sched *s)
 const struct sched_feature time_limit_feature = {
     .state = FEATURE_STATE(time_limits),
     .release = release,
-    .on_event = on_event,
+    .on_leading = on_leading,
     .on_task_changed = on_task_changed,
 };

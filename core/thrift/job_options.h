@@ -67,4 +67,9 @@ static inline bool health_check_only_marks(const struct api_task_config *task, c
     return task_option(task, OPTION_HEALTH_UNLIMITED).p != NULL;
 }
 
+static inline bool image_is_for_docker(const struct api_task_config *task)
+{
+    return task->container && task->container->docker;
+}
+
 #endif

@@ -289,3 +289,10 @@ bool metadata_is_route_detail(const struct api_metadata *m)
 {
     return str_eq(m->key, STR(OPTION_ROUTE_DETAILS)) || str_eq(m->key, STR(OPTION_DELAY_IS_CHOSEN));
 }
+
+bool routes_lead_to_port(struct route_list routes, struct str port)
+{
+    for (uint32_t i = 0; i < routes.n; i++)
+        if (str_eq(routes.v[i].port, port)) return true;
+    return false;
+}

@@ -46,6 +46,7 @@ const char *route_error(const struct api_route *route, struct route_list earlier
 const char *route_conflict(const struct api_route *route, struct route_list earlier);
 /* NULL if the list has none with this host and path. */
 const struct api_route *route_find(struct route_list routes, struct str host, struct str path);
+bool routes_lead_to_port(struct route_list routes, struct str port);
 /* Whether a route with the path `prefix` matches all requests for `path`. */
 bool path_covers(struct str prefix, struct str path);
 /* The route that gets the requests for this host and path, if the list is all that there is. NULL: none does. */

@@ -57,9 +57,7 @@ bool token_deploys_to(const struct api_token *t, struct str role, struct str env
 
 bool token_has_replaced(const struct api_stored_token *stored, struct str hash)
 {
-    for (uint32_t i = 0; i < stored->n_earlier_hashes; i++)
-        if (str_eq(stored->earlier_hashes[i], hash)) return true;
-    return false;
+    return strs_contain(stored->earlier_hashes, stored->n_earlier_hashes, hash);
 }
 
 bool token_needs_renewal(const struct api_token *t, int64_t now_ms)

@@ -91,9 +91,8 @@ static bool is_current(const struct comparison *c, const struct job *j)
 
 static void end_comparison(struct sched *s, struct comparison *c)
 {
-    map_remove(&s->error_rates->comparisons, &c->by_job);
     arena_release(&c->arena);
-    free(c);
+    map_delete(&s->error_rates->comparisons, c);
 }
 
 /* Begins it if need be. NULL: the job has no active update with the option. */
@@ -111,14 +110,13 @@ static struct comparison *comparison_of(struct sched *s, const struct job *j)
     if (!desired || !parse_limit(option, &limit)) return NULL;
 
     struct config *version = store_intern_config(s->store, desired->task);
-    c = xcalloc(1, sizeof(*c));
+    c = map_add_new(&s->error_rates->comparisons, j->text, sizeof(*c));
     c->update_id = arena_str(&c->arena, summary->key->id);
     c->update_ms = summary->state->created_timestamp_ms;
     c->version = version->hash;
     c->evidence.limit = limit;
     c->evidence.misses_history = s->wall_ms - c->update_ms > s->mono_ms - s->leading_ms;
     config_unref(version);
-    map_add(&s->error_rates->comparisons, &c->by_job, arena_str(&c->arena, j->text));
     return c;
 }
 

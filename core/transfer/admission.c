@@ -191,8 +191,7 @@ static bool admit_export(struct admission *q)
     q->order->api.source_id = v->id;
     if (q->order->is_part_of_upgrade) return order_dump(q);
 
-    const struct job *j = store_job(q->s->store, v->job);
-    const struct task *t = j ? store_job_instance(j, v->instance) : NULL;
+    const struct task *t = store_instance(q->s->store, v->job, v->instance);
     if (t && q->request->access == ACCESS_DUMP) return admit_dump(q, t);
 
     q->order->spares_instance = q->order->is_live || v != store_instance_volume(q->s->store, v->job, v->instance);

@@ -83,7 +83,7 @@ static void preview(struct command *c, const struct transfer_order *order)
         preview_copy(c, order);
 }
 
-static void add_warnings(struct command *c, const struct api_volume_transfer *api)
+static void warn_of_data(struct command *c, const struct api_volume_transfer *api)
 {
     const struct store *store = c->s->store;
     if (api->source_id.p && api->kind == API_TRANSFER_KIND_EXPORT && !api->shared &&
@@ -98,8 +98,9 @@ static void add_warnings(struct command *c, const struct api_volume_transfer *ap
     if (!j || !store_job_instance(j, api->instance)) WARN(c, "the job has no instance %d yet", api->instance);
 }
 
-static void warn_of_release(struct command *c, const struct transfer_order *order)
+static void add_warnings(struct command *c, const struct transfer_order *order)
 {
+    warn_of_data(c, &order->api);
     struct str release = transfer_lock_forecast(c->s, order);
     if (release.p) WARN(c, "the %s waits for the end of %s", transfer_noun(&order->api), release.p);
 }
@@ -126,12 +127,10 @@ const struct api_volume_transfer *transfer_start_for(struct command *c, const st
     } else if (transfer_lock_forecast(c->s, &order).p && migration_awaits_itself(c, r->job)) {
         /* The response has the error. */
     } else if (c->ev->command.options.dry_run) {
-        add_warnings(c, &order.api);
-        warn_of_release(c, &order);
+        add_warnings(c, &order);
         preview(c, &order);
     } else {
-        add_warnings(c, &order.api);
-        warn_of_release(c, &order);
+        add_warnings(c, &order);
         t = transfer_begin(c->s, &order);
         respond_with(c, t);
     }

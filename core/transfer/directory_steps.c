@@ -52,20 +52,16 @@ static bool visit_users(struct sched *s, struct operation *op,
 
 static void check_user(struct sched *s, struct operation *op, const struct task *user)
 {
-    struct arena *a = &s->step.scratch;
     const struct job *j = store_job_of(user);
     if (!transfer_of(op)->may_stop) {
         const char *or_live = op->record.transfer->kind == API_TRANSFER_KIND_EXPORT ? ", or --live" : "";
-        struct str why =
-            arena_strf(a, "the directory is in use by %.*s; give --stop to restart all tasks that mount it%s",
-                       STR_ARG(j->text), or_live);
-        (void)operation_fail(s, op, why.p);
+        (void)operation_fail(s, op, "the directory is in use by %.*s; give --stop to restart all tasks that mount it%s",
+                             STR_ARG(j->text), or_live);
         return;
     }
 
     /* The stop would disturb an update's watch. */
-    if (j->active_update)
-        (void)operation_fail(s, op, arena_strf(a, "%.*s, which mounts it, is being updated", STR_ARG(j->text)).p);
+    if (j->active_update) (void)operation_fail(s, op, "%.*s, which mounts it, is being updated", STR_ARG(j->text));
 }
 
 bool directory_check_users(struct sched *s, struct operation *op)
@@ -103,9 +99,8 @@ static void stop_user(struct sched *s, struct operation *op, const struct task *
     }
 
     const char *why = replacement_waits(r) ? gate_why(r) : NULL;
-    (void)operation_wait(
-        op,
-        arena_strf(a, "%s/%d %s", job_key_text(task_job(user), a).p, user->instance_id, why ? why : "is stopping").p);
+    (void)operation_wait(op, "%s/%d %s", job_key_text(task_job(user), a).p, user->instance_id,
+                         why ? why : "is stopping");
 }
 
 /* A mount follows a renamed directory, so a task that kept running would write into the spare. */
@@ -134,7 +129,7 @@ static void launch_script(struct sched *s, struct operation *op, struct held_off
     operation_add_task(s, op, &task);
     w->script = SCRIPT_RUNNING;
     w->agent_id = arena_str(&op->arena, task.agent_id);
-    (void)operation_wait(op, arena_strf(a, "the shared storage on %.*s has not responded", STR_ARG(task.host)).p);
+    (void)operation_wait(op, "the shared storage on %.*s has not responded", STR_ARG(task.host));
 
     struct storage_site site = directories_site(s);
     site.must_exist |= c->action != DIRECTORY_CREATE;
@@ -216,9 +211,10 @@ static bool try_other_agent(struct sched *s, struct operation *op)
 
     /* The first agent may be tried twice. */
     bool is_local = storage_site_of(s->config.shared_storage).host.p != NULL;
-    if (is_local || ++w->n_failed_agents > map_count(&s->placement->offers.by_agent)) return operation_fail(s, op, why);
+    if (is_local || ++w->n_failed_agents > map_count(&s->placement->offers.by_agent))
+        return operation_fail(s, op, "%s", why);
     w->script = SCRIPT_NONE;
-    return operation_wait(op, why);
+    return operation_wait(op, "%s", why);
 }
 
 bool directory_prepare(struct sched *s, struct operation *op)
@@ -282,13 +278,11 @@ static bool begin_switch(struct sched *s, struct operation *op)
     if (!storage_script_fits(o)) return operation_wait(op, NO_ROOM);
 
     /* The outcome may get lost, so the spare and a warning are stored before the launch. */
-    char id[UUID_SIZE];
-    uuid_random(id, &s->rng);
-    w->spare_id = arena_str(&op->arena, str_c(id));
+    w->spare_id = uuid_new(&s->rng, &op->arena);
     directory_set_copy(s, api->job, w->spare_id, API_VOLUME_STATE_READY);
     w->copy_warning = api->warning;
-    api->warning =
-        arena_strf(&op->arena, "the directory may have been replaced; its former files are then the spare %s", id);
+    api->warning = arena_strf(
+        &op->arena, "the directory may have been replaced; its former files are then the spare %s", w->spare_id.p);
     api->target_host = arena_str(&op->arena, o->offer.hostname);
 
     op->progress_ms = s->mono_ms;

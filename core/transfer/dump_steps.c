@@ -34,7 +34,7 @@ static bool launch_beside(struct sched *s, struct operation *op, const struct ap
     task.volume_id = v->id;
     download_store_key(s);
     const char *obstacle = copy_launch_beside(s, op, v, task);
-    return !obstacle || operation_wait(op, obstacle);
+    return !obstacle || operation_wait(op, "%s", obstacle);
 }
 
 /* ---------------- saving ---------------- */
@@ -73,7 +73,7 @@ static void on_secrets(struct sched *s, struct secret_request *r, const struct s
 {
     struct transfer *t = container_of(r, struct transfer, load.request);
     if (result->error.p) {
-        (void)operation_fail(s, &t->listed.op, arena_str(&s->step.scratch, result->error).p);
+        (void)operation_fail(s, &t->listed.op, "%s", arena_str(&s->step.scratch, result->error).p);
         return;
     }
     t->load.secrets = secret_list_copy(result->secrets, &t->load.arena);
@@ -84,7 +84,7 @@ bool dump_read_secrets(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
     struct str obstacle = download_obstacle(s, job_of_loader(t), 0, &s->step.scratch);
-    if (obstacle.p) return operation_fail(s, op, obstacle.p);
+    if (obstacle.p) return operation_fail(s, op, "%s", obstacle.p);
     if (!config_plan(job_of_loader(t))->secrets.n || t->load.secrets.n) return true;
 
     t->load.sched = s;
@@ -125,7 +125,7 @@ static bool await_volume(struct sched *s, struct operation *op)
         t->load.created_ms = s->mono_ms;
 
     const char *obstacle = copy_prepare_volume(s, target_of(s, op), t->wish.config);
-    return !obstacle || operation_wait(op, obstacle);
+    return !obstacle || operation_wait(op, "%s", obstacle);
 }
 
 /* Estimates the disk that the loaded dump will take. 0: unknown, or no instance is at risk. */
@@ -178,7 +178,7 @@ void dump_on_check_exit(struct sched *s, struct operation *op, const struct stat
 
     const char *advice = t->listed.api.rehearsal ? "" : "; free some, or stop the job to try anyway";
     long long mb = ((t->load.needed_bytes - 1) >> 20) + 1;
-    (void)operation_fail(s, op, arena_strf(&s->step.scratch, DUMP_NO_SPACE " for about %lld MB%s", mb, advice).p);
+    (void)operation_fail(s, op, DUMP_NO_SPACE " for about %lld MB%s", mb, advice);
 }
 
 /* The server listens on the ports on which it would in the job, as far as the job names them. */
@@ -285,7 +285,7 @@ bool dump_launch_loader(struct sched *s, struct operation *op)
 
     download_store_key(s);
     const char *obstacle = copy_launch_loader(s, op, target_of(s, op), w->loader, image_of_loader(s, op), w->secrets);
-    if (obstacle) return operation_wait(op, obstacle);
+    if (obstacle) return operation_wait(op, "%s", obstacle);
 
     op->fetching_task = w->loader;
     download_open(s, w->loader->id);
@@ -313,8 +313,9 @@ static const char *place(const struct transfer *t)
 
 bool dump_await_loader(struct sched *s, struct operation *op)
 {
+    (void)s;
     const struct transfer *t = transfer_of(op);
-    return t->load.is_running || operation_wait(op, arena_strf(&s->step.scratch, "the job is starting %s", place(t)).p);
+    return t->load.is_running || operation_wait(op, "the job is starting %s", place(t));
 }
 
 /* A kill at a limit below the job's says nothing about the dump. Returns whether it has failed the transfer. */
@@ -322,9 +323,8 @@ static bool fail_if_too_small(struct sched *s, struct operation *op, bool was_ki
 {
     long long mb = transfer_of(op)->load.options.ram_mb;
     if (!mb || !was_killed) return false;
-    struct str why = arena_strf(
-        &s->step.scratch, "the agent has no room for the job, which needs more than the %lld MB that are free", mb);
-    (void)operation_fail(s, op, why.p);
+    (void)operation_fail(s, op, "the agent has no room for the job, which needs more than the %lld MB that are free",
+                         mb);
     return true;
 }
 
@@ -337,7 +337,7 @@ void dump_fail_script(struct sched *s, struct operation *op, struct str text)
     struct transfer *t = transfer_of(op);
     t->blames_dump = !str_contains(text, DUMP_NO_SPACE);
     const char *when = t->load.options.is_restarted ? "after a restart on the new volume, " : "";
-    (void)operation_fail(s, op, arena_strf(&s->step.scratch, "%s%.*s", when, STR_ARG(text)).p);
+    (void)operation_fail(s, op, "%s%.*s", when, STR_ARG(text));
 }
 
 void dump_dismiss_loader(struct sched *s, struct operation *op)
@@ -365,7 +365,7 @@ void dump_on_loader_exit(struct sched *s, struct operation *op, const struct sta
                    place(transfer_of(op)), STR_ARG(reason), STR_ARG(u->task_id), target_of(s, op)->host.p);
     bool has_started = !str_eq(u->reason_name, STR("REASON_CONTAINER_LAUNCH_FAILED"));
     transfer_of(op)->blames_dump = has_started && (u->state == MESOS_FAILED || u->state == MESOS_FINISHED);
-    (void)operation_fail(s, op, why.p);
+    (void)operation_fail(s, op, "%s", why.p);
 }
 
 /* ---------------- loading ---------------- */
@@ -384,7 +384,7 @@ bool dump_stop_loader(struct sched *s, struct operation *op)
 {
     operation_kill_tasks(s, op, 0);
     return volume_was_offered(s, target_of(s, op)) ||
-           operation_wait(op, arena_strf(&s->step.scratch, "the job is stopping %s", place(transfer_of(op))).p);
+           operation_wait(op, "the job is stopping %s", place(transfer_of(op)));
 }
 
 /* ---------------- checking ---------------- */

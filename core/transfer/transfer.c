@@ -2,7 +2,6 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/text.h"
-#include "core/base/uuid.h"
 #include "core/gate/gate.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/fit.h"
@@ -213,8 +212,7 @@ static bool await_images(struct sched *s, struct operation *op, const struct off
 {
     struct transfer *t = transfer_of(op);
     const struct api_volume_transfer *api = &t->listed.api;
-    const struct job *j = store_job(s->store, api->job);
-    const struct task *task = j ? store_job_instance(j, api->instance) : NULL;
+    const struct task *task = store_instance(s->store, api->job, api->instance);
     bool has_loader = api->dump || t->upgrade;
     if (!has_loader && (!task || !task->slave_id.p)) return true;
 
@@ -222,7 +220,7 @@ static bool await_images(struct sched *s, struct operation *op, const struct off
     const struct config *next = has_loader ? t->wish.config : task->config;
     enum gate_verdict v = gate_check_images(s, task, next, o->agent_id, op->began_ms, &why);
     if (v == GATE_ALLOWS) return true;
-    if (v != GATE_WAITS_FOR_IMAGE) return operation_fail(s, op, why.p);
+    if (v != GATE_WAITS_FOR_IMAGE) return operation_fail(s, op, "%s", why.p);
 
     /* Stay with this agent. The pull has a time limit of its own. */
     if (!t->wish.host.p) t->wish.host = arena_str(&op->arena, o->hostname);
@@ -244,7 +242,7 @@ static const struct offer *await_agent(struct sched *s, struct operation *op)
     struct transfer *t = transfer_of(op);
     const char *obstacle = transfer_creation_obstacle(s, &t->wish.volume);
     if (obstacle) {
-        (void)operation_fail(s, op, obstacle);
+        (void)operation_fail(s, op, "%s", obstacle);
         return NULL;
     }
 
@@ -253,10 +251,8 @@ static const struct offer *await_agent(struct sched *s, struct operation *op)
     struct buf why = { 0 };
     const struct offer *o = copy_find_agent(s, &t->wish, &why);
     if (!o)
-        (void)operation_wait(op, arena_strf(&s->step.scratch,
-                                            "no agent has room for the instance and a new volume of %lld MB (%s)",
-                                            (long long)t->wish.volume.size_mb, buf_cstr(&why))
-                                     .p);
+        (void)operation_wait(op, "no agent has room for the instance and a new volume of %lld MB (%s)",
+                             (long long)t->wish.volume.size_mb, buf_cstr(&why));
     buf_release(&why);
     return o && await_images(s, op, o) ? o : NULL;
 }
@@ -302,24 +298,25 @@ static bool launch_sender(struct sched *s, struct operation *op)
 
     download_store_key(s);
     const char *obstacle = copy_launch_beside(s, op, v, task_for(t, SIDE_SENDER, v));
-    return !obstacle || operation_wait(op, obstacle);
+    return !obstacle || operation_wait(op, "%s", obstacle);
 }
 
-static bool await_side(struct sched *s, struct operation *op, enum transfer_side side)
+static bool await_side(struct operation *op, enum transfer_side side)
 {
     if (transfer_of(op)->sides[side].state != SIDE_ABSENT) return true;
-    const char *name = side_name(op->record.transfer, side);
-    return operation_wait(op, arena_strf(&s->step.scratch, "%s has not connected yet", name).p);
+    return operation_wait(op, "%s has not connected yet", side_name(op->record.transfer, side));
 }
 
 static bool await_sender(struct sched *s, struct operation *op)
 {
-    return await_side(s, op, SIDE_SENDER);
+    (void)s;
+    return await_side(op, SIDE_SENDER);
 }
 
 static bool await_receiver(struct sched *s, struct operation *op)
 {
-    return await_side(s, op, SIDE_RECEIVER);
+    (void)s;
+    return await_side(op, SIDE_RECEIVER);
 }
 
 /* A client tells the size of its archive when it connects, but restic only with its first bytes. */
@@ -386,7 +383,8 @@ static bool stop_instance(struct sched *s, struct operation *op)
 
     /* A stop that the job's limits or its coordinator hold up lets the releases go first. */
     if (s->mono_ms - op->progress_ms > LET_GO_MS) lock_drop(s, &op->claim);
-    return operation_wait(op, gate_why(r) ? arena_strf(a, "the instance %s", gate_why(r)).p : "it waits for its turn");
+    return operation_wait(op, "%s",
+                          gate_why(r) ? arena_strf(a, "the instance %s", gate_why(r)).p : "it waits for its turn");
 }
 
 /* Where there is room for both, the instance runs until the dump has been loaded, so a failure costs no outage. */
@@ -459,8 +457,8 @@ static bool await_target(struct sched *s, struct operation *op)
     if (!t->missed_ms || !could_return) t->missed_ms = s->mono_ms;
 
     struct str why = arena_strf(&s->step.scratch, "the agent on %.*s is not connected to Mesos", STR_ARG(target->host));
-    if (s->mono_ms - t->missed_ms > RETURN_MS) return operation_fail(s, op, why.p);
-    return operation_wait(op, why.p);
+    if (s->mono_ms - t->missed_ms > RETURN_MS) return operation_fail(s, op, "%s", why.p);
+    return operation_wait(op, "%s", why.p);
 }
 
 static bool switch_volume(struct sched *s, struct operation *op)
@@ -481,7 +479,7 @@ static bool deploy_new_job(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
     const char *rejection = t->new_job && !t->listed.api.rehearsal ? t->deploy(s, &t->listed.api, t->new_job) : NULL;
-    return !rejection || operation_fail(s, op, rejection);
+    return !rejection || operation_fail(s, op, "%s", rejection);
 }
 
 static bool choose_steps(struct sched *s, struct operation *op);
@@ -723,7 +721,7 @@ static void report(struct sched *s, struct operation *op)
     struct api_volume_transfer *api = op->record.transfer;
     enum api_transfer_phase phase = phase_of(op);
     if (phase == API_TRANSFER_PHASE_FAILED && api->phase != phase) mention_partial_copy(s, op);
-    api->message = str_c(op->message.len ? buf_cstr(&op->message) : NULL);
+    api->message = buf_str_or_unset(&op->message);
     if (api->has_phase && api->phase == phase) return;
 
     THRIFT_SET(api, phase, phase);
@@ -842,13 +840,12 @@ static void on_task_exit(struct sched *s, struct operation *op, const struct sta
     enum transfer_side side = is_sender ? SIDE_SENDER : SIDE_RECEIVER;
     const struct load_work *load = &transfer_of(op)->load;
     if (is_sender && load->options.is_restarted && load->checker.state != SIDE_DONE)
-        (void)operation_fail(
-            s, op, arena_strf(a, "the task that checks the loaded data has terminated: %s", explain_exit(u, a)).p);
+        (void)operation_fail(s, op, "the task that checks the loaded data has terminated: %s", explain_exit(u, a));
     if (!side_is_needed(transfer_of(op), side)) return;
 
     transfer_of(op)->receiver_has_failed = !is_sender && u->state == MESOS_FAILED;
     const char *name = side_name(op->record.transfer, side);
-    (void)operation_fail(s, op, arena_strf(a, "%s has terminated: %s", name, explain_exit(u, a)).p);
+    (void)operation_fail(s, op, "%s has terminated: %s", name, explain_exit(u, a));
 }
 
 static struct str describe(const struct operation *op, struct arena *a)
@@ -860,13 +857,12 @@ static struct str describe(const struct operation *op, struct arena *a)
                       api->instance);
 }
 
-static void free_transfer(struct operation *op)
+static void release_transfer(struct operation *op)
 {
     dump_release(&transfer_of(op)->load);
     config_unref(transfer_of(op)->wish.config);
     config_unref(transfer_of(op)->old_config);
     directory_end_search(&transfer_of(op)->directory);
-    free(op);
 }
 
 /* With a copy of the record. */
@@ -878,13 +874,10 @@ static struct transfer *new_transfer(const struct api_operation *record)
                                                 .on_exit = on_task_exit,
                                                 .on_room = copy_on_task_gone,
                                                 .describe = describe,
-                                                .free = free_transfer };
-    struct transfer *t = xcalloc(1, sizeof(*t));
-    struct operation *op = &t->listed.op;
-    op->kind = &kind;
-    op->record = *(struct api_operation *)thrift_clone(&api_operation_desc, record, &op->arena);
-    t->listed.api = *op->record.transfer;
-    op->record.transfer = &t->listed.api;
+                                                .release = release_transfer };
+    struct transfer *t = operation_new(sizeof(*t), &kind, record);
+    t->listed.api = *t->listed.op.record.transfer;
+    t->listed.op.record.transfer = &t->listed.api;
     return t;
 }
 
@@ -897,12 +890,11 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
         (void)operation_fail(s, &other->op, "it has given way to another transfer, and will be repeated");
     }
 
-    char id[UUID_SIZE];
-    do uuid_random(id, &s->rng);
-    while (store_volume(s->store, str_c(id)) || operation_find(s, str_c(id)));
+    struct str id = operation_new_id(s);
+    while (store_volume(s->store, id)) id = operation_new_id(s);
 
     struct api_volume_transfer ordered = order->api;
-    struct transfer *t = new_transfer(&(struct api_operation){ .id = str_c(id), .transfer = &ordered });
+    struct transfer *t = new_transfer(&(struct api_operation){ .id = id, .transfer = &ordered });
     struct operation *op = &t->listed.op;
     struct api_volume_transfer *api = &t->listed.api;
     api->id = op->record.id;
@@ -956,7 +948,7 @@ bool transfer_blames_dump(const struct sched *s, struct str id)
 void transfer_abort(struct sched *s, struct str id, const char *why)
 {
     struct operation *op = operation_find(s, id);
-    if (transfer_of_operation(op) && operation_is_active(op)) (void)operation_fail(s, op, why);
+    if (transfer_of_operation(op) && operation_is_active(op)) (void)operation_fail(s, op, "%s", why);
 }
 
 /* ---------------- a new leader ---------------- */
@@ -1047,7 +1039,7 @@ static void on_report(struct sched *s, const struct transfer_report *r)
         if (api->dump && api->kind == API_TRANSFER_KIND_IMPORT && t->receiver_has_failed)
             dump_fail_script(s, op, text);
         else
-            (void)operation_fail(s, op, arena_strf(&s->step.scratch, "%.*s", STR_ARG(text)).p);
+            (void)operation_fail(s, op, "%.*s", STR_ARG(text));
         return;
     }
 

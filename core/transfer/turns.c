@@ -123,8 +123,7 @@ bool transfer_await_lock(struct sched *s, struct operation *op)
 
     /* The wait does not count toward the step's limit. */
     op->progress_ms = s->mono_ms;
-    return operation_wait(op,
-                          arena_strf(&s->step.scratch, "it waits for the end of %s", lock_explain(s, obstacle).p).p);
+    return operation_wait(op, "it waits for the end of %s", lock_explain(s, obstacle).p);
 }
 
 /* ---------------- migrations that a transfer undoes ---------------- */

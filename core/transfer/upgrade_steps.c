@@ -44,7 +44,7 @@ bool upgrade_dump(struct sched *s, struct operation *op)
         t->old_dump = DUMP_RUNNING;
         t->copied_ms = s->wall_ms;
         const char *obstacle = t->upgrade->dump(s, &t->listed.api);
-        if (obstacle) return operation_fail(s, op, obstacle);
+        if (obstacle) return operation_fail(s, op, "%s", obstacle);
     }
     return operation_wait(op, "the old version is being dumped");
 }

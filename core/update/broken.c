@@ -50,7 +50,7 @@ bool broken_start_next(struct sched *s, struct updater *u)
     if (u->broken_at == u->plan.total || !may_go_ahead(u)) return false;
 
     /* The usual update of a healthy job needs no search. */
-    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
+    const struct job *j = updater_job(s, u);
     if (!u->n_events && job_has_available(s, j, job_present(j) + j->n_extra, -1)) {
         u->broken_at = u->plan.total;
         return false;

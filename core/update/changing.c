@@ -244,7 +244,7 @@ static void on_news(struct sched *s, struct replacement *r)
 
 const struct task *instance_task(const struct sched *s, const struct instance *i)
 {
-    const struct job *j = store_job(s->store, i->updater->details->update->summary->key->job);
+    const struct job *j = updater_job(s, i->updater);
     return j ? store_job_instance(j, i->id) : NULL;
 }
 

@@ -176,7 +176,7 @@ static uint32_t fill_details(void *arg, struct answer_tasks *tasks, struct arena
         if (w) r->details_list[i].waiting_for = w->text;
         arena_release(&scratch);
     }
-    table_release(&waits.table);
+    map_clear(&waits);
     return r->n_details_list = l.n;
 }
 

@@ -113,11 +113,9 @@ static struct api_job_update_instructions *instructions(struct command *c, const
 
 static struct api_job_update_summary *summary(struct command *c, const struct update_request *r)
 {
-    char id[UUID_SIZE];
-    uuid_random(id, &c->s->rng);
     struct api_job_update_summary *s = ARENA_NEW(c->a, struct api_job_update_summary);
     s->key = ARENA_NEW(c->a, struct api_job_update_key);
-    *s->key = (struct api_job_update_key){ r->api->task_config->job, arena_str(c->a, str_c(id)) };
+    *s->key = (struct api_job_update_key){ r->api->task_config->job, uuid_new(&c->s->rng, c->a) };
     s->user = arena_str(c->a, command_user(c));
     s->has_metadata = true;
     s->n_metadata = r->api->n_metadata;
@@ -151,10 +149,8 @@ static void keep_surge(struct command *c, struct api_job_update_request *api)
     struct str surge = surge_to_inherit(c, api->task_config);
     if (!surge.p) return;
 
-    struct api_metadata *all = ARENA_ARRAY(c->a, struct api_metadata, api->n_metadata + 1);
-    for (uint32_t i = 0; i < api->n_metadata; i++) all[i] = api->metadata[i];
-    all[api->n_metadata++] = (struct api_metadata){ STR(OPTION_SURGE), surge };
-    THRIFT_SET(api, metadata, all);
+    THRIFT_SET(api, metadata, ARENA_EXTEND(c->a, api->metadata, api->n_metadata, 1));
+    api->metadata[api->n_metadata++] = (struct api_metadata){ STR(OPTION_SURGE), surge };
 }
 
 static bool changes_instances(const struct update_request *r)

@@ -20,7 +20,7 @@ bool deferral_allows(struct sched *s, const struct instance *i, const struct tas
     if (v == INSTANCE_DONE) return true;
     if (i->lacks_room) return false;
     if (v != INSTANCE_ADD && v != INSTANCE_KILL) return true;
-    return quota_allows_step(s, store_job(s->store, i->updater->details->update->summary->key->job), t, i->target);
+    return quota_allows_step(s, updater_job(s, i->updater), t, i->target);
 }
 
 bool deferral_postpones(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)

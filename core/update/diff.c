@@ -148,6 +148,6 @@ void diff_compute_carrying(const struct diff_request *r, diff_carry_fn is_carrie
         next = (int64_t)t->instance_id + 1;
     }
     absent(&w, next, INT32_MAX);
-    while (w.verdicts.first) map_remove(&w.verdicts, w.verdicts.first);
+    map_clear(&w.verdicts);
     if (!r->n_scope) ret->out_of_reach.n = 0;
 }

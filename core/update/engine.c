@@ -24,6 +24,7 @@
 #include <utlist.h>
 
 struct active_update {
+    struct map_link by_job;                       /* first member */
     const struct api_job_update_details *details; /* in the store */
     int64_t pulsed_ms;                            /* monotonic clock; NEVER */
     struct updater *updater;                      /* NULL unless the update is rolling */
@@ -31,14 +32,12 @@ struct active_update {
     int when_blocked;                             /* cache of update_when_blocked(), which reads all events */
     bool queued;
     struct active_update *prev, *next; /* in the queue */
-    UT_hash_handle hh;                 /* by the job's text */
-    char job[];
 };
 
 #define NEVER (INT64_MIN / 2)
 
 struct updates {
-    struct active_update *active;
+    struct map active;
     struct active_update *queue; /* those with work to do */
     struct sched_timer work;
     struct stat *recovery_errors;
@@ -46,13 +45,11 @@ struct updates {
 
 static struct active_update *find(const struct sched *s, const struct api_job_key *job)
 {
-    if (!s->updates->active) return NULL;
+    if (!s->updates->active.first) return NULL;
     struct arena a = { 0 };
-    struct str text = job_key_text(job, &a);
-    struct active_update *found = NULL;
-    if (text.p) HASH_FIND(hh, s->updates->active, text.p, text.n, found);
+    struct map_link *found = map_find(&s->updates->active, job_key_text(job, &a));
     arena_release(&a);
-    return found;
+    return (struct active_update *)found;
 }
 
 static enum api_job_update_status status_of(const struct api_job_update_details *d)
@@ -150,13 +147,11 @@ static void stop_rolling(struct sched *s, struct active_update *a)
 static void follow(struct sched *s, const struct api_job_update_details *d, int64_t pulsed_ms)
 {
     struct str job = job_key_text(d->update->summary->key->job, &s->step.scratch);
-    struct active_update *a = xcalloc(1, sizeof(*a) + job.n);
-    memcpy(a->job, job.p, job.n);
+    struct active_update *a = map_add_new(&s->updates->active, job, sizeof(*a));
     a->details = d;
     a->pulsed_ms = pulsed_ms;
     a->when_blocked = update_when_blocked(d);
     a->planned_size = -1;
-    HASH_ADD_KEYPTR(hh, s->updates->active, a->job, job.n, a);
 
     /* Aurora's own updates keep nothing from other jobs. */
     if (a->when_blocked) retained_begin(s, store_job(s->store, d->update->summary->key->job));
@@ -166,8 +161,7 @@ static void follow(struct sched *s, const struct api_job_update_details *d, int6
 static void forget(struct sched *s, struct active_update *a)
 {
     stop_rolling(s, a);
-    HASH_DEL(s->updates->active, a);
-    free(a);
+    map_delete(&s->updates->active, a);
 }
 
 void update_apply_event(struct sched *s, const struct api_job_update_details *d, struct api_job_update_event e)
@@ -183,7 +177,7 @@ void update_apply_event(struct sched *s, const struct api_job_update_details *d,
     stop_rolling(s, a);
     if (update_in(status, UPDATES_ROLLING)) begin_to_roll(s, a);
     if (update_in(status, UPDATES_ACTIVE)) return;
-    retained_end(s, job_key_text(d->update->summary->key->job, &s->step.scratch));
+    retained_end(s, a->by_job.key);
     forget(s, a);
 }
 
@@ -357,11 +351,6 @@ static void on_leading(struct sched *s)
     for (uint32_t i = 0; i < l.n; i++) take_over(s, l.v[i]);
 }
 
-static void on_event(struct sched *s, const struct sched_event *ev)
-{
-    if (ev->type == EV_LEADING) on_leading(s);
-}
-
 static void init(struct sched *s)
 {
     s->updates->recovery_errors = stats_int(s->stats, "job_update_recovery_errors");
@@ -371,13 +360,13 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
-    while (s->updates->active) forget(s, s->updates->active);
+    while (s->updates->active.first) forget(s, (struct active_update *)s->updates->active.first);
 }
 
 const struct sched_feature update_feature = {
     .state = FEATURE_STATE(updates),
     .init = init,
     .release = release,
-    .on_event = on_event,
+    .on_leading = on_leading,
     .on_task_changed = on_task_changed,
 };

@@ -1,6 +1,7 @@
 #include "core/update/events.h"
 
 #include "core/base/logline.h"
+#include "core/base/order.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_messages.h"
 #include "core/thrift/thrift.h"
@@ -22,13 +23,6 @@ void update_events_init(struct sched *s)
         instance_transitions(s, api_job_update_action_enum.values[i]);
 }
 
-/* Events are sorted by time, and the updater asks which ones came after a resume. The order must stay right when a
- * leader's clock is behind that of its predecessor. */
-static int64_t later(const struct sched *s, int64_t than_ms)
-{
-    return s->wall_ms > than_ms ? s->wall_ms : than_ms;
-}
-
 static int64_t last_update_event_ms(const struct api_job_update_details *d)
 {
     return d->n_update_events ? d->update_events[d->n_update_events - 1].timestamp_ms : INT64_MIN;
@@ -43,8 +37,7 @@ void update_event(struct sched *s, const struct api_job_update_details *d, struc
 {
     struct api_job_update_key *key = d->update->summary->key;
     e.has_status = e.has_timestamp_ms = true;
-    int64_t update_ms = last_update_event_ms(d), instance_ms = last_instance_event_ms(d);
-    e.timestamp_ms = later(s, update_ms > instance_ms ? update_ms : instance_ms);
+    e.timestamp_ms = max_i64(s->wall_ms, max_i64(last_update_event_ms(d), last_instance_event_ms(d)));
     struct api_save_job_update_event op = { .event = &e, .key = key };
     step_record(&s->step, &(struct api_op){ .save_job_update_event = &op });
     stat_add(transitions(s, (int32_t)e.status), 1);
@@ -59,7 +52,7 @@ void update_instance_event(struct sched *s, const struct api_job_update_details 
     struct api_job_instance_update_event e = { .has_instance_id = true,
                                                .instance_id = instance,
                                                .has_timestamp_ms = true,
-                                               .timestamp_ms = later(s, last_update_event_ms(d) + 1),
+                                               .timestamp_ms = max_i64(s->wall_ms, last_update_event_ms(d) + 1),
                                                .has_action = true,
                                                .action = action,
                                                .message = update_note_message(note),

@@ -8,11 +8,6 @@
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
 
-static const struct job *job_of_update(const struct sched *s, const struct updater *u)
-{
-    return store_job(s->store, u->details->update->summary->key->job);
-}
-
 /* The update goes on without an instance whose failure it has tolerated, or which is broken whatever it does. */
 static bool is_excused(struct sched *s, const struct task *t, const void *updater)
 {
@@ -61,7 +56,7 @@ void extras_review(struct sched *s, struct updater *u)
     watch.max_failures = attempts * ((int64_t)u->settings->max_failed_instances + 1);
     int64_t n_failed = 0;
 
-    struct task_list extras = surge_extras(s, job_of_update(s, u));
+    struct task_list extras = surge_extras(s, updater_job(s, u));
     for (uint32_t k = 0; k < extras.n; k++) {
         const struct task *t = extras.v[k];
         if ((t->config == u->version) != u->forward) {
@@ -83,7 +78,7 @@ void extras_review(struct sched *s, struct updater *u)
 bool extras_are_watched(const struct sched *s, const struct updater *u)
 {
     int64_t ms = u->watch_ms;
-    const struct job *j = job_of_update(s, u);
+    const struct job *j = updater_job(s, u);
     uint32_t left = u->forward ? j->n_extra : 0;
     for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left -= t->is_extra)
         if (t->is_extra && task_is_available(s, t) && task_age_ms(s, t) < ms) return true;
@@ -109,7 +104,7 @@ static bool is_on_its_way_back(struct sched *s, const struct task *t)
 static bool is_moving_under_cover(struct sched *s, const struct instance *i, const struct task *t)
 {
     const struct updater *u = i->updater;
-    if (!u->surge || u->n_passed || !i->target || !job_of_update(s, u)->n_extra) return false;
+    if (!u->surge || u->n_passed || !i->target || !updater_job(s, u)->n_extra) return false;
     if (t->status == API_SCHEDULE_STATUS_RUNNING || !is_on_its_way_back(s, t)) return false;
     if (status_in(t->status, TASKS_STOPPING)) return true;
 
@@ -123,7 +118,7 @@ static bool adopted_is_needed(struct sched *s, const struct instance *i, const s
     struct updater *u = i->updater;
     if (i->target || !task_is_available(s, t) || t->config == u->version) return false;
 
-    const struct job *j = job_of_update(s, u);
+    const struct job *j = updater_job(s, u);
     for (const struct task *other = NULL; (other = store_job_previous(j, other)); s->step.sla_looks++) {
         const struct plan_range *r = plan_range_of(&u->plan, other->instance_id);
         if ((!r || r->before) && is_on_its_way_back(s, other)) return true;
@@ -144,7 +139,7 @@ static void on_retire(struct sched *s, struct sched_timer *t)
 
 bool extras_retire(struct sched *s, struct updater *u)
 {
-    if (!u->surge || !surge_retire(s, job_of_update(s, u))) return false;
+    if (!u->surge || !surge_retire(s, updater_job(s, u))) return false;
     sched_timer_set(s, &u->extras.retire, TIMER_NEEDS_FRAMEWORK, SURGE_RETIRE_MS, on_retire);
     return true;
 }

@@ -107,7 +107,7 @@ static void on_deadline(struct sched *s, struct sched_timer *t)
     int64_t from_ms = sched_connected_since(s) > u->deadline_from_ms ? sched_connected_since(s) : u->deadline_from_ms;
 
     /* A pull has a time limit of its own. */
-    int64_t since_pull_ms = job_since_pull_ms(s, store_job(s->store, u->details->update->summary->key->job));
+    int64_t since_pull_ms = job_since_pull_ms(s, updater_job(s, u));
     if (since_pull_ms < s->mono_ms - from_ms) from_ms = s->mono_ms - since_pull_ms;
     int64_t left_ms = from_ms + deadline_ms(u) - s->mono_ms;
 
@@ -187,8 +187,7 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
             describe_instance(s, i, &out);
     }
     if (n_watched) describe_watched(u, watched, n_watched, &out);
-    if (u->surge && !surge_describe(s, store_job(s->store, u->details->update->summary->key->job), &out) &&
-        extras_are_watched(s, u))
+    if (u->surge && !surge_describe(s, updater_job(s, u), &out) && extras_are_watched(s, u))
         buf_addf(&out, " An extra instance must stay healthy for %g s.", u->watch_ms / 1000.0);
     if (n < u->n_working) buf_addf(&out, " %lld instances are in progress.", (long long)u->n_working);
 
@@ -197,7 +196,7 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
 
 static const char *how_it_failed(const struct sched *s, const struct updater *u, int32_t id, struct arena *a)
 {
-    const struct task *t = store_job_instance(store_job(s->store, u->details->update->summary->key->job), id);
+    const struct task *t = store_job_instance(updater_job(s, u), id);
     if (t && task_stays_unhealthy(s, t)) return "keeps failing its health check";
     if (t && error_rate_rejects(s, t)) return arena_strf(a, "is running, but %s", error_rate_explain(s, t, a).p).p;
 

@@ -9,11 +9,6 @@
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
 
-static const struct job *job_of(const struct sched *s, const struct updater *u)
-{
-    return store_job(s->store, u->details->update->summary->key->job);
-}
-
 /* Whether the update is that of `job revert`, or deploys the file of an earlier version that became available. */
 static bool is_revert(const struct sched *s, const struct updater *u)
 {
@@ -25,7 +20,7 @@ static bool is_revert(const struct sched *s, const struct updater *u)
     if (!all.n || !str_eq(all.v[0]->info->update_id, update->summary->key->id)) return false;
     if (all.v[0]->origin == API_VERSION_ORIGIN_REVERT) return true;
 
-    const struct api_job_record *record = job_of(s, u)->record;
+    const struct api_job_record *record = updater_job(s, u)->record;
     for (uint32_t i = 1; record && i < all.n; i++) {
         const struct api_job_version *info = all.v[i]->info;
         bool has_worked = !info->has_failure && version_was_available(record, info->number);
@@ -96,7 +91,7 @@ bool restore_start_next(struct sched *s, struct updater *u)
     if (!u->restore.applies || u->restore.at == u->plan.total) return false;
 
     /* Canaries and batches that a user inspects keep their size until they fail. A healthy job needs no search. */
-    const struct job *j = job_of(s, u);
+    const struct job *j = updater_job(s, u);
     if (!u->restore.has_failed &&
         (u->canaries || u->strategy.pauses || job_has_available(s, j, job_present(j) + j->n_extra, -1)))
         return false;
@@ -216,7 +211,7 @@ bool updater_rolls_back(struct sched *s, const struct updater *u)
     if (u->cause == GATE_AURORA_UPDATE) return true;
 
     struct balance b = { 0 };
-    for (const struct task *t = NULL; (t = store_job_previous(job_of(s, u), t)); s->step.sla_looks++)
+    for (const struct task *t = NULL; (t = store_job_previous(updater_job(s, u), t)); s->step.sla_looks++)
         if (!t->is_extra) weigh_task(s, u, t, &b);
     if (!b.were_down) return true;
 

@@ -58,15 +58,6 @@ void update_history_make_room(struct sched *s, const struct api_job_key *job)
     prune(s, keys, n);
 }
 
-/* Remembers where the next part begins; NULL: the run is over. */
-static void stop_at(struct update_history *h, const struct api_job_update_details *d)
-{
-    struct arena old = h->arena;
-    h->arena = (struct arena){ 0 };
-    h->next = d ? thrift_clone(&api_job_update_key_desc, d->update->summary->key, &h->arena) : NULL;
-    arena_release(&old);
-}
-
 static void on_run(struct sched *s, struct sched_timer *t)
 {
     struct update_history *h = s->update_history;
@@ -78,7 +69,8 @@ static void on_run(struct sched *s, struct sched_timer *t)
         if (is_prunable(s, d)) keys[n++] = *d->update->summary->key;
         d = store_next_update(s->store, d);
     }
-    stop_at(h, d);
+    arena_release(&h->arena);
+    h->next = d ? thrift_clone(&api_job_update_key_desc, d->update->summary->key, &h->arena) : NULL;
     prune(s, keys, n);
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, h->next ? 1 : s->config.job_update_history_pruning_interval, on_run);
 }
@@ -93,9 +85,8 @@ static void history_release(struct sched *s)
     arena_release(&s->update_history->arena);
 }
 
-static void history_on_event(struct sched *s, const struct sched_event *ev)
+static void history_on_leading(struct sched *s)
 {
-    if (ev->type != EV_LEADING) return;
     sched_timer_set(s, &s->update_history->timer, TIMER_NEEDS_FRAMEWORK, s->config.job_update_history_pruning_interval,
                     on_run);
 }
@@ -104,5 +95,5 @@ const struct sched_feature update_history_feature = {
     .state = FEATURE_STATE(update_history),
     .init = history_init,
     .release = history_release,
-    .on_event = history_on_event,
+    .on_leading = history_on_leading,
 };

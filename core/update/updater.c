@@ -150,7 +150,7 @@ int64_t updater_size_at_gate(const struct sched *s, const struct updater *u, int
     if (!u->canaries) return final_size - u->n_deferred_additions;
 
     /* The other additions and the removals wait for the promotion, as they do during the pause. */
-    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
+    const struct job *j = updater_job(s, u);
     int64_t pending = j->n_in[API_SCHEDULE_STATUS_PENDING];
     return job_present(j) - (pending < u->n_deferred_additions ? pending : u->n_deferred_additions);
 }
@@ -413,7 +413,7 @@ static bool start_unavailable(struct sched *s, struct updater *u)
 
     int32_t id;
     const struct plan_range *r = updater_range_at(u, u->scan_at, &id);
-    const struct task *t = store_job_instance(store_job(s->store, u->details->update->summary->key->job), id);
+    const struct task *t = store_job_instance(updater_job(s, u), id);
     u->scan_at++;
     if (!t || task_runs_healthy(t) || !r->before || !r->after || is_out_of_scope(u, id)) return true;
 
@@ -440,7 +440,7 @@ bool updater_version_is_proven(struct sched *s, struct updater *u)
 
     /* An earlier attempt may have updated other instances. */
     u->proof.was_sought = true;
-    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
+    const struct job *j = updater_job(s, u);
     for (const struct task *t = NULL; !u->proof.was_found && (t = store_job_previous(j, t)); s->step.sla_looks++)
         u->proof.was_found = t->config == u->target && task_is_available(s, t) &&
                              task_age_ms(s, t) >= u->settings->min_wait_in_instance_running_ms;

@@ -257,4 +257,9 @@ void progress_await_recovery(struct sched *s, struct instance *i, const struct t
 /* The instance's wait, if it had one, is over. */
 void progress_end_wait(struct sched *s, struct instance *i);
 
+static inline const struct job *updater_job(const struct sched *s, const struct updater *u)
+{
+    return store_job(s->store, u->details->update->summary->key->job);
+}
+
 #endif

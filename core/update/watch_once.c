@@ -35,7 +35,7 @@ static bool has_passed_once(struct sched *s, const struct updater *u, const stru
 
 void watch_once_review(struct sched *s, struct updater *u, bool with_extras)
 {
-    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
+    const struct job *j = updater_job(s, u);
     if (u->has_passed_once || !j || !j->record || j->record->release_watch == API_RELEASE_WATCH_NO_RELEASE) return;
 
     /* A version that hangs within its watch shows that only when a check times out. */

@@ -59,7 +59,7 @@ struct usage_row *usage_rows_get(struct usage_rows *rows, const char *prefix, st
 
 void usage_rows_release(struct usage_rows *rows)
 {
-    table_release(&rows->by_key.table);
+    map_clear(&rows->by_key);
     arena_release(&rows->arena);
     *rows = (struct usage_rows){ 0 };
 }

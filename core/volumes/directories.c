@@ -107,8 +107,7 @@ struct storage_site directories_site(const struct sched *s)
 /* A copy of the record in the step's scratch memory, or else that of an absent directory. */
 static struct api_shared_directory *edit(struct sched *s, const struct api_job_key *key)
 {
-    struct api_job_key own_key = *key;
-    struct api_shared_directory blank = { .key = &own_key, .has_absent = true, .absent = true };
+    struct api_shared_directory blank = { .key = (struct api_job_key *)key, .has_absent = true, .absent = true };
     const struct api_shared_directory *d = directory_find(s->store, key);
     return thrift_clone(&api_shared_directory_desc, d ? d : &blank, &s->step.scratch);
 }

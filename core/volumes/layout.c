@@ -103,9 +103,7 @@ static struct str source_at(struct layout l, struct str path)
 
 bool layout_has_source(struct layout l, struct str source)
 {
-    for (uint32_t i = 0; i < l.n; i++)
-        if (str_eq(l.sources[i], source)) return true;
-    return false;
+    return strs_contain(l.sources, l.n, source);
 }
 
 struct layout layout_keeping(struct layout stored, struct layout wanted, struct arena *a)

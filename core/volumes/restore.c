@@ -21,9 +21,7 @@ bool restore_is_rehearsal(const struct store *s)
 
 bool restore_has_survivor(const struct api_restore *restore, struct str host)
 {
-    for (uint32_t i = 0; i < restore->n_survivors; i++)
-        if (str_eq(restore->survivors[i], host)) return true;
-    return false;
+    return strs_contain(restore->survivors, restore->n_survivors, host);
 }
 
 struct api_persistent_volume volume_as_lost(const struct api_persistent_volume *v)

@@ -54,11 +54,6 @@ static void on_infer(struct sched *s, struct sched_timer *timer)
 
 /* ---------------- full agents ---------------- */
 
-static struct str text_of(struct buf *b)
-{
-    return (struct str){ b->len ? buf_cstr(b) : NULL, (uint32_t)b->len };
-}
-
 static void prolong_search(struct sched *s, int64_t ms)
 {
     struct volumes *all = s->volumes;
@@ -78,7 +73,7 @@ static void on_next_hosts(struct sched *s, struct sched_timer *timer)
     struct volumes *all = s->volumes;
     buf_reset(&all->hosts.silent);
     for (int i = 0; i < LIMIT_STEP_EXPLAIN_LOOKS; i++) {
-        const struct api_host_attributes *host = store_next_host(s->store, text_of(&all->hosts.passed));
+        const struct api_host_attributes *host = store_next_host(s->store, buf_str_or_unset(&all->hosts.passed));
         if (!host) {
             /* A host that was passed may have lost its last task just before, and its offer is still to come. */
             prolong_search(s, SEARCH_MS);
@@ -211,11 +206,11 @@ struct str volume_creation_obstacle(struct sched *s, const struct config *config
 static void release(struct sched *s)
 {
     struct volumes *all = s->volumes;
-    while (all->unknown_tasks.first) forget_unknown(all, all->unknown_tasks.first);
+    map_delete_all(&all->unknown_tasks);
     store_walk_end(s->store, &all->walk);
     buf_release(&all->hosts.passed);
     buf_release(&all->hosts.silent);
-    volume_use_release(s);
+    map_delete_all(&all->measured);
     volumes_forget_offers(s);
 }
 

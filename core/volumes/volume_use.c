@@ -39,11 +39,7 @@ int64_t volume_used_percent(const struct sched *s, const struct api_persistent_v
 bool volume_lacks_files(const struct sched *s, const struct api_persistent_volume *v, struct str directory)
 {
     const struct measured_volume *m = find_measured(s, v->id);
-    for (struct str rest = str_c(m ? m->empty : ""); rest.n;) {
-        struct str empty = str_cut(&rest, ' ');
-        if (str_eq(empty, STR("/")) || str_eq(empty, directory)) return true;
-    }
-    return false;
+    return m && (str_list_has(str_c(m->empty), ' ', STR("/")) || str_list_has(str_c(m->empty), ' ', directory));
 }
 
 bool volume_keeps_image_files(const struct sched *s, const struct api_persistent_volume *v)
@@ -130,14 +126,4 @@ void volume_use_on_record(struct sched *s, const struct api_persistent_volume *v
     else
         forget_measured(s, m);
     job_changed(s, v->job);
-}
-
-void volume_use_release(struct sched *s)
-{
-    struct map *all = &s->volumes->measured;
-    sched_timer_cancel(s, &s->volumes->expiry);
-    while (all->first) {
-        struct map_link *m = all->first;
-        map_delete(all, m);
-    }
 }

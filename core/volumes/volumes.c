@@ -204,8 +204,7 @@ void volume_mark_lost(struct sched *s, const struct api_persistent_volume *v)
 
 const struct task *volume_user(const struct store *s, const struct api_persistent_volume *v)
 {
-    const struct job *j = store_job(s, v->job);
-    const struct task *t = j ? store_job_instance(j, v->instance) : NULL;
+    const struct task *t = store_instance(s, v->job, v->instance);
     if (!t || !t->slave_id.p || !task_data_mb(t->config->api)) return NULL;
     return store_instance_volume(s, v->job, v->instance) == v ? t : NULL;
 }

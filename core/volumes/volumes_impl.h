@@ -43,7 +43,6 @@ void volume_check_on_status(struct sched *s, const struct status_update *u);
 void volume_use_on_report(struct sched *s, struct str lines);
 /* The record has been saved. */
 void volume_use_on_record(struct sched *s, const struct api_persistent_volume *v);
-void volume_use_release(struct sched *s);
 
 /* volumes.c */
 /* The volume has been offered, and may be used after busy_ms. Only the first call since its last launch counts. */

@@ -10,8 +10,7 @@
 
 struct absent_hosts {
     struct sched_timer timer;
-    struct str last;    /* the last host that the sweep has kept; unset: it is at the start */
-    struct arena arena; /* of that name */
+    struct buf last; /* the last host that the sweep has kept; unset: it is at the start */
 };
 
 static bool is_needed(const struct sched *s, const struct api_host_attributes *host)
@@ -65,17 +64,15 @@ static void on_sweep(struct sched *s, struct sched_timer *t)
 {
     struct absent_hosts *all = s->absent_hosts;
     for (int i = 0; i < LIMIT_STEP_HOSTS && step_has_capacity(&s->step); i++) {
-        const struct api_host_attributes *host = store_next_host(s->store, all->last);
+        const struct api_host_attributes *host = store_next_host(s->store, buf_str_or_unset(&all->last));
         if (!host) {
-            all->last = (struct str){ 0 };
+            buf_reset(&all->last);
             sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, SWEEP_MS, on_sweep);
             return;
         }
 
         struct str name = arena_str(&s->step.scratch, host->host);
-        if (!examine_host(s, host, name)) continue;
-        arena_release(&all->arena);
-        all->last = arena_str(&all->arena, name);
+        if (examine_host(s, host, name)) buf_set(&all->last, name);
     }
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, 1, on_sweep);
 }
@@ -90,7 +87,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 
 static void release(struct sched *s)
 {
-    arena_release(&s->absent_hosts->arena);
+    buf_release(&s->absent_hosts->last);
 }
 
 const struct sched_feature absent_hosts_feature = {

@@ -4,6 +4,8 @@
 #include "core/base/order.h"
 #include "core/base/text.h"
 
+#include <ctype.h>
+
 struct attribute_values host_attribute(const struct api_host_attributes *host, struct str name)
 {
     if (!host) return (struct attribute_values){ 0 };
@@ -20,21 +22,17 @@ bool host_name_is_attribute(const struct api_host_attributes *host)
     return host_attribute(host, STR("host")).v == &host->host;
 }
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 static bool may_be_number(struct str value)
 {
-    return value.n && (is_digit(value.p[0]) || value.p[0] == '-');
+    return value.n && (isdigit((unsigned char)value.p[0]) || value.p[0] == '-');
 }
 
 /* A JSON number, with leading zeros allowed. */
 static bool parse_scalar(struct str value, double *ret)
 {
     if (!may_be_number(value)) return false;
-    while (value.n > 1 && value.p[0] == '0' && is_digit(value.p[1])) value = (struct str){ value.p + 1, value.n - 1 };
+    while (value.n > 1 && value.p[0] == '0' && isdigit((unsigned char)value.p[1]))
+        value = (struct str){ value.p + 1, value.n - 1 };
     if (!text_parse_double(value, ret)) return false;
     if (*ret == 0) *ret = 0; /* -0 must hash like 0 */
     return true;

@@ -1,6 +1,5 @@
 #include "core/placement/agents/black_holes.h"
 
-#include "core/base/hash.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/placement/placement_impl.h"
@@ -19,11 +18,9 @@ enum { MAX_JOBS = 8 };
 
 /* A job of which tasks have failed at once lately. */
 struct failing_job {
-    uint32_t n_agents; /* that remember it */
-    uint32_t running;  /* of its tasks, at its last failure */
-    struct str key;
-    UT_hash_handle hh;
-    char bytes[];
+    struct map_link by_key; /* first member */
+    uint32_t n_agents;      /* that remember it */
+    uint32_t running;       /* of its tasks, at its last failure */
 };
 
 struct job_failures {
@@ -33,6 +30,7 @@ struct job_failures {
 
 /* An agent on which that has happened. */
 struct failing_agent {
+    struct map_link by_id; /* first member */
     enum agent_trust trust;
     bool checked;                       /* its doubts */
     bool has_one_crash;                 /* FAILURES_ONE_CRASH */
@@ -41,14 +39,12 @@ struct failing_agent {
     int64_t since_ms;         /* wall clock: when `trust` has changed */
     int64_t rest_ms;          /* the last rest; 0: none yet */
     struct sched_timer timer; /* the end of the rest, or of the doubts */
-    struct str id, host;
-    UT_hash_handle hh;
+    struct str host;
     char bytes[];
 };
 
 struct black_holes {
-    struct failing_agent *agents;
-    struct failing_job *jobs;
+    struct map agents, jobs;
     uint32_t n_doubted, n_resting;
     struct stat *doubted, *resting, *rests;
 };
@@ -57,21 +53,8 @@ struct black_holes {
 
 static struct failing_job *job_get(struct black_holes *b, struct str key)
 {
-    struct failing_job *j;
-    HASH_FIND(hh, b->jobs, key.p, key.n, j);
-    if (j) return j;
-    j = xcalloc(1, sizeof(*j) + key.n);
-    memcpy(j->bytes, key.p, key.n);
-    j->key = (struct str){ j->bytes, key.n };
-    HASH_ADD_KEYPTR(hh, b->jobs, j->key.p, j->key.n, j);
-    return j;
-}
-
-static void job_release(struct black_holes *b, struct failing_job *j)
-{
-    if (--j->n_agents) return;
-    HASH_DEL(b->jobs, j);
-    free(j);
+    struct failing_job *j = (struct failing_job *)map_find(&b->jobs, key);
+    return j ? j : map_add_new(&b->jobs, key, sizeof(*j));
 }
 
 static uint32_t running_tasks(const struct sched *s, const struct api_job_key *key)
@@ -96,28 +79,21 @@ static bool runs_nearly_everywhere(const struct failing_job *j)
 
 static struct failing_agent *agent_find(const struct sched *s, struct str id)
 {
-    struct failing_agent *a = NULL;
-    if (id.p) HASH_FIND(hh, s->black_holes->agents, id.p, id.n, a);
-    return a;
+    return (struct failing_agent *)map_find(&s->black_holes->agents, id);
 }
 
 static struct failing_agent *agent_get(struct sched *s, const struct task *t)
 {
     struct failing_agent *a = agent_find(s, t->slave_id);
     if (a) return a;
-    struct str id = t->slave_id, host = t->slave_host;
-    a = xcalloc(1, sizeof(*a) + id.n + host.n);
-    memcpy(a->bytes, id.p, id.n);
-    if (host.n) memcpy(a->bytes + id.n, host.p, host.n);
-    a->id = (struct str){ a->bytes, id.n };
-    a->host = (struct str){ a->bytes + id.n, host.n };
-    HASH_ADD_KEYPTR(hh, s->black_holes->agents, a->id.p, a->id.n, a);
+    a = map_add_new(&s->black_holes->agents, t->slave_id, sizeof(*a) + t->slave_host.n + 1);
+    a->host = str_put(&(char *){ a->bytes }, t->slave_host.p ? t->slave_host : STR(""));
     return a;
 }
 
 static void forget_job(struct black_holes *b, struct failing_agent *a, uint32_t i)
 {
-    job_release(b, a->jobs[i].job);
+    if (!--a->jobs[i].job->n_agents) map_delete(&b->jobs, a->jobs[i].job);
     a->n_jobs--;
     memmove(a->jobs + i, a->jobs + i + 1, (a->n_jobs - i) * sizeof(struct job_failures));
 }
@@ -179,7 +155,7 @@ static void set_trust(struct sched *s, struct failing_agent *a, enum agent_trust
     a->trust = trust;
     a->since_ms = s->wall_ms;
     announce(s, a);
-    offers_renew(s, a->id);
+    offers_renew(s, a->by_id.key);
 }
 
 static int64_t count_agents(const struct sched *s)
@@ -199,7 +175,7 @@ static void let_rest(struct sched *s, struct failing_agent *a)
     int64_t next = a->rest_ms ? 2 * a->rest_ms : c->black_hole_initial_rest;
     a->rest_ms = next < c->black_hole_max_rest ? next : c->black_hole_max_rest;
     logline(LOG_WARN, "agent-rests", "agent=%s host=%s secs=%lld reason=\"tasks fail at startup\"",
-            log_value(a->id).text, log_value(a->host).text, (long long)a->rest_ms / 1000);
+            log_value(a->by_id.key).text, log_value(a->host).text, (long long)a->rest_ms / 1000);
     stat_add(s->black_holes->rests, 1);
     set_trust(s, a, AGENT_RESTS);
     sched_timer_set(s, &a->timer, TIMER_NEEDS_NOTHING, a->rest_ms, on_time);
@@ -208,7 +184,7 @@ static void let_rest(struct sched *s, struct failing_agent *a)
 static void doubt(struct sched *s, struct failing_agent *a)
 {
     logline(LOG_WARN, "agent-doubted", "agent=%s host=%s jobs=%u reason=\"tasks of several jobs fail at startup\"",
-            log_value(a->id).text, log_value(a->host).text, count_jobs(a));
+            log_value(a->by_id.key).text, log_value(a->host).text, count_jobs(a));
     set_trust(s, a, AGENT_DOUBTED);
     a->checked = false;
     sched_timer_set(s, &a->timer, TIMER_NEEDS_NOTHING, CHECK_MS, on_time);
@@ -218,8 +194,7 @@ static void forget_agent(struct sched *s, struct failing_agent *a)
 {
     sched_timer_cancel(s, &a->timer);
     while (a->n_jobs) forget_job(s->black_holes, a, a->n_jobs - 1);
-    HASH_DEL(s->black_holes->agents, a);
-    free(a);
+    map_delete(&s->black_holes->agents, a);
 }
 
 /* The rest is over, or nothing has failed for some time. An agent is not forgotten as soon as it is trusted again: the
@@ -234,7 +209,7 @@ static void on_time(struct sched *s, struct sched_timer *t)
     bool goes_on = a->trust == AGENT_RESTS || (!a->checked && is_doubtful(s, a));
     a->checked = true;
     if (!goes_on)
-        logline(LOG_INFO, "agent-trusted", "agent=%s host=%s", log_value(a->id).text, log_value(a->host).text);
+        logline(LOG_INFO, "agent-trusted", "agent=%s host=%s", log_value(a->by_id.key).text, log_value(a->host).text);
     set_trust(s, a, goes_on ? AGENT_DOUBTED : AGENT_TRUSTED);
     sched_timer_set(s, t, TIMER_NEEDS_NOTHING, doubts_ms(a), on_time);
 }
@@ -251,7 +226,7 @@ static int64_t assigned_ms(const struct task *t)
 static bool has_failed_at_once(const struct sched *s, const struct task_changed *c)
 {
     static const uint32_t active = ST(ASSIGNED) | ST(STARTING) | ST(RUNNING), bad = ST(FAILED) | ST(LOST);
-    if (c->deleted || c->from < 0 || !status_in((enum api_schedule_status)c->from, active)) return false;
+    if (c->deleted || !task_was_in(c, active)) return false;
     if (!status_in(c->task->status, bad) || !c->task->slave_id.p || task_stop_cause(c->task) != STOP_OWN_FAILURE)
         return false;
     /* Each one-off command is a job of its own, and often fails by design. */
@@ -322,9 +297,10 @@ bool task_failed_on_untried_host(const struct sched *s, const struct task *t)
 
 void black_holes_each(const struct sched *s, void (*fn)(const struct doubtful_agent *a, void *arg), void *arg)
 {
-    for (const struct failing_agent *a = s->black_holes->agents; a; a = a->hh.next)
+    for (const struct failing_agent *a = (void *)s->black_holes->agents.first; a; a = (void *)a->by_id.next)
         if (a->trust != AGENT_TRUSTED)
-            fn(&(struct doubtful_agent){ a->id, a->host, a->trust, count_jobs(a), a->timer.timer.due_ms - s->mono_ms },
+            fn(&(struct doubtful_agent){ a->by_id.key, a->host, a->trust, count_jobs(a),
+                                         a->timer.timer.due_ms - s->mono_ms },
                arg);
 }
 
@@ -340,8 +316,8 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
-    while (s->black_holes->agents) forget_agent(s, s->black_holes->agents);
-    assert(!s->black_holes->jobs);
+    while (s->black_holes->agents.first) forget_agent(s, (struct failing_agent *)s->black_holes->agents.first);
+    assert(!s->black_holes->jobs.first);
 }
 
 const struct sched_feature black_holes_feature = {

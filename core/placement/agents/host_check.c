@@ -198,11 +198,10 @@ static void forget_hosts(struct sched *s)
     struct host_checks *all = s->host_checks;
     while (all->hosts.first) {
         struct host_check *c = (struct host_check *)all->hosts.first;
-        map_remove(&all->hosts, &c->by_host);
         sched_timer_cancel(s, &c->timer);
         if (c->witness) task_unref(c->witness);
         buf_release(&c->agent_id);
-        free(c);
+        map_delete(&all->hosts, c);
     }
     all->n_withheld = 0;
 }
@@ -222,13 +221,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     all->had_tasks = store_busy_agents(s->store) > 0;
 }
 
-static void release(struct sched *s)
-{
-    forget_hosts(s);
-}
-
 const struct sched_feature host_check_feature = {
     .state = FEATURE_STATE(host_checks),
-    .release = release,
+    .release = forget_hosts,
     .on_event = on_event,
 };

@@ -14,8 +14,7 @@
 
 static struct job_hosts *find(const struct sched *s, struct str job)
 {
-    struct map_link *l = map_find(&s->placement->job_hosts, job);
-    return l ? container_of(l, struct job_hosts, by_name) : NULL;
+    return (struct job_hosts *)map_find(&s->placement->job_hosts, job);
 }
 
 static uint32_t tasks_on_agents(const struct job *job)
@@ -28,10 +27,8 @@ static uint32_t tasks_on_agents(const struct job *job)
 /* A small job is counted per agent immediately, a large one agent by agent as placement comes to them. */
 static struct job_hosts *job_hosts_new(struct sched *s, const struct group *g)
 {
-    struct job_hosts *j = xcalloc(1, sizeof(*j) + g->name.n + 1);
-    memcpy(j->name, g->name.p, g->name.n);
+    struct job_hosts *j = map_add_new(&s->placement->job_hosts, g->name, sizeof(*j));
     j->is_stale = true;
-    map_add(&s->placement->job_hosts, &j->by_name, (struct str){ j->name, g->name.n });
 
     const struct job *job = store_job(s->store, g->config->api->job);
     j->has_all_agents = !tasks_on_agents(job);
@@ -62,10 +59,9 @@ static void drop_if_unused(struct sched *s, struct job_hosts *j)
 {
     if (j->groups || j->is_large || (j->n_tasks && !j->is_stale)) return;
     set_stale(s, j, true);
-    map_remove(&s->placement->job_hosts, &j->by_name);
     aggregate_release(&j->tasks);
     agent_counts_release(&j->per_agent);
-    free(j);
+    map_delete(&s->placement->job_hosts, j);
 }
 
 static void add(struct job_hosts *j, const struct api_host_attributes *host, int n)

@@ -11,6 +11,7 @@ struct group;
 
 /* The tasks of a job that are on agents, or have booked one. */
 struct job_hosts {
+    struct map_link by_name; /* first member */
     struct agent_counts per_agent;
     bool has_all_agents; /* false: an agent without an entry in per_agent has not been counted yet */
     bool is_large;       /* too large to be counted in one step, so it is kept without groups */
@@ -18,8 +19,6 @@ struct job_hosts {
     uint32_t n_tasks;
     bool is_stale;        /* `tasks` and n_tasks must be counted before they are used */
     struct group *groups; /* those that need it */
-    struct map_link by_name;
-    char name[];
 };
 
 /* The tasks that the group's job has on agents; none if the group does not count them. Valid, and up to date, as

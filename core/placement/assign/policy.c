@@ -56,8 +56,7 @@ static void index_values(struct policy *p, struct preference *to, struct str lis
 
 static bool is_preference(const struct api_metadata *m)
 {
-    const uint32_t n = sizeof(PREFERENCE_KEY) - 1;
-    return m->key.n > n && memcmp(m->key.p, PREFERENCE_KEY, n) == 0 && m->value.n;
+    return str_has_prefix(m->key, PREFERENCE_KEY) && m->key.n > STR(PREFERENCE_KEY).n && m->value.n;
 }
 
 size_t policy_count_values(const struct api_task_config *config)

@@ -83,14 +83,12 @@ void claim_add(const struct sched *s, struct api_agent_claim *claim, const struc
 
     uint32_t n_fixed = config_fixed_ports(config);
     if (!n_fixed) return;
-    struct api_port_claim *ports = ARENA_ARRAY(a, struct api_port_claim, claim->n_ports + n_fixed);
-    if (claim->n_ports) memcpy(ports, claim->ports, claim->n_ports * sizeof(*ports));
-    claim->ports = ports;
+    claim->ports = ARENA_EXTEND(a, claim->ports, claim->n_ports, n_fixed);
     struct str job = job_key_text(config->api->job, a);
     for (uint32_t i = 0; i < n_fixed; i++)
-        ports[claim->n_ports++] = (struct api_port_claim){ .has_port = true,
-                                                           .port = (int32_t)config->ports->fixed[i].number,
-                                                           .job = job,
-                                                           .has_is_freed = true,
-                                                           .is_freed = n < 0 };
+        claim->ports[claim->n_ports++] = (struct api_port_claim){ .has_port = true,
+                                                                  .port = (int32_t)config->ports->fixed[i].number,
+                                                                  .job = job,
+                                                                  .has_is_freed = true,
+                                                                  .is_freed = n < 0 };
 }

@@ -31,19 +31,12 @@ static struct obstacle *obstacle_get(struct explanation *e, enum obstacle_type t
     return *at;
 }
 
-static bool knows_value(const struct obstacle *o, struct str value)
-{
-    for (uint32_t i = 0; i < o->n_values; i++)
-        if (str_eq(o->values[i], value)) return true;
-    return false;
-}
-
 /* Which values the attribute has where the constraint is not met. */
 static void add_values(struct explanation *e, struct obstacle *o, const struct api_host_attributes *host)
 {
     struct attribute_values a = host_attribute(host, o->veto.what);
     for (uint32_t k = 0; k < a.n && o->n_values < MAX_VALUES; k++)
-        if (!knows_value(o, a.v[k])) o->values[o->n_values++] = arena_str(&e->arena, a.v[k]);
+        if (!strs_contain(o->values, o->n_values, a.v[k])) o->values[o->n_values++] = arena_str(&e->arena, a.v[k]);
 }
 
 static void add_holder(struct explanation *e, struct obstacle *o, const struct port_obstacle *port)
@@ -55,7 +48,7 @@ static void add_holder(struct explanation *e, struct obstacle *o, const struct p
     if (!holder || o->n_values == MAX_VALUES) return;
     struct arena scratch = { 0 };
     struct str job = job_key_text(task_job(holder), &scratch);
-    if (!knows_value(o, job)) o->values[o->n_values++] = arena_str(&e->arena, job);
+    if (!strs_contain(o->values, o->n_values, job)) o->values[o->n_values++] = arena_str(&e->arena, job);
     arena_release(&scratch);
 }
 

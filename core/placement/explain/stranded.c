@@ -118,7 +118,7 @@ struct pinned_starts stranded_check(struct command *c, const struct config *conf
         WARN(c, "%d instances in all cannot start now where their volumes are", starts.needed - starts.placeable);
     if (n_left_behind)
         WARN(c, "%s will be unused, and kept until 'aurora volume delete'", command_count(c, n_left_behind, "volume"));
-    while (growths.first) map_remove(&growths, growths.first);
+    map_clear(&growths);
     aggregate_release(&siblings);
     buf_release(&why);
     return starts;

@@ -82,13 +82,6 @@ void bookings_cancel_all(struct sched *s, struct held_offer *o)
     }
 }
 
-static bool offer_covers(const struct sched *s, const struct held_offer *o, const struct request *r)
-{
-    for (int k = 0; k < RES_KINDS; k++)
-        if (bag_available(&o->bag, (enum resource_kind)k, r->revocable, &s->config) < r->total[k]) return false;
-    return true;
-}
-
 /* Places the task if it still passes the filter, which must not count the task's own booking against a limit. */
 static void serve_booking(struct sched *s, struct hold *b)
 {
@@ -128,7 +121,7 @@ static void on_serve(struct sched *s, struct sched_timer *t)
             bookings_wake(s, o);
             return;
         }
-        if (offer_covers(s, o, &b->request)) serve_booking(s, b);
+        if (bag_covers(&o->bag, &b->request, &s->config)) serve_booking(s, b);
     }
     if (!o->bookings) return;
 

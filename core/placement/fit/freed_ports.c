@@ -28,7 +28,6 @@ struct freed_host {
     struct map ports;        /* by ascending version */
     struct map_link in_withholding;
     bool is_withholding;
-    char name[];
 };
 
 static struct freed_ports *all_of(const struct sched *s)
@@ -52,16 +51,8 @@ static struct freed_port *find_port(const struct freed_host *host, uint32_t numb
 
 static void forget_port(struct freed_ports *all, struct freed_host *host, struct freed_port *port)
 {
-    map_remove(&host->ports, &port->by_number);
     all->n_ports--;
-    free(port);
-}
-
-static struct str copy_to(char **at, struct str text)
-{
-    struct str copy = { memcpy(*at, text.p, text.n), text.n };
-    *at += text.n;
-    return copy;
+    map_delete(&host->ports, port);
 }
 
 static bool is_known_to_absent_agent(const struct freed_ports *all, const struct freed_port *port)
@@ -72,12 +63,7 @@ static bool is_known_to_absent_agent(const struct freed_ports *all, const struct
 static struct freed_host *add_host(struct sched *s, struct str name)
 {
     struct freed_host *host = find_host(s, name);
-    if (host) return host;
-
-    host = xcalloc(1, sizeof(*host) + name.n);
-    char *at = host->name;
-    map_add(&all_of(s)->hosts, &host->by_name, copy_to(&at, name));
-    return host;
+    return host ? host : map_add_new(&all_of(s)->hosts, name, sizeof(*host));
 }
 
 static void add_port(struct sched *s, const struct api_freed_port *freed, uint64_t version)
@@ -104,12 +90,12 @@ static void add_port(struct sched *s, const struct api_freed_port *freed, uint64
         forget_port(all, host, oldest);
 
     const struct api_job_key *job = freed->job;
-    struct freed_port *port = xmalloc(sizeof(*port) + job->role.n + job->environment.n + job->name.n);
+    struct freed_port *port = xmalloc(sizeof(*port) + job->role.n + job->environment.n + job->name.n + 3);
     *port = (struct freed_port){ .number = number, .version = all->newest, .freed_ms = freed_ms, .begun_ms = begun_ms };
     char *at = port->bytes;
-    port->job.role = copy_to(&at, job->role);
-    port->job.environment = copy_to(&at, job->environment);
-    port->job.name = copy_to(&at, job->name);
+    port->job.role = str_put(&at, job->role);
+    port->job.environment = str_put(&at, job->environment);
+    port->job.name = str_put(&at, job->name);
     map_add(&host->ports, &port->by_number, (struct str){ (const char *)&port->number, sizeof(port->number) });
     all->n_ports++;
 }
@@ -214,11 +200,9 @@ bool freed_ports_await_confirmation(const struct sched *s)
 void freed_ports_release(struct sched *s)
 {
     struct freed_ports *all = all_of(s);
-    while (all->withholding.first) map_remove(&all->withholding, all->withholding.first);
-    for (struct freed_host *host; (host = (struct freed_host *)all->hosts.first); free(host)) {
-        while (host->ports.first) forget_port(all, host, (struct freed_port *)host->ports.first);
-        map_remove(&all->hosts, &host->by_name);
-    }
+    map_clear(&all->withholding);
+    for (struct map_link *l = all->hosts.first; l; l = l->next) map_delete_all(&((struct freed_host *)l)->ports);
+    map_delete_all(&all->hosts);
     buf_release(&all->present.laggard);
     buf_release(&all->absent.laggard);
 }

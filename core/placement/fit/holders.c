@@ -192,8 +192,7 @@ static bool deserves_hold(const struct sched *s, const struct standing *x, const
 
     /* Give no hold to the retry of a preemptible batch task, or jobs that keep failing would fill the cluster. */
     if (x->config->api->is_service || x->predecessor->status != API_SCHEDULE_STATUS_FAILED) return true;
-    struct request request;
-    request_init(&request, x->config->api, &s->config);
+    struct request request = request_of(x->config->api, &s->config);
     return !request.preemptible;
 }
 

@@ -276,8 +276,7 @@ bool hold_is_on_old_host(const struct hold *h)
 bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id)
 {
     if (!h->predecessor || !str_eq(h->predecessor->slave_id, agent_id)) return false;
-    struct request used;
-    request_init(&used, h->predecessor->config->api, &s->config);
+    struct request used = request_of(h->predecessor->config->api, &s->config);
     for (int k = 0; k < RES_KINDS; k++)
         if (h->request.total[k] > used.total[k]) return false;
     return true;

@@ -31,9 +31,7 @@ static bool is_idle_service(const struct job *j)
 static bool fixes_port(const struct api_task_config *task, int32_t port)
 {
     struct arena a = { 0 };
-    const struct config_ports *ports = task ? config_ports_decode(task, &a) : NULL;
-    bool is_fixed = false;
-    for (uint32_t i = 0; ports && i < ports->n_fixed; i++) is_fixed |= ports->fixed[i].number == (uint32_t)port;
+    bool is_fixed = task && config_ports_fix(config_ports_decode(task, &a), port);
     arena_release(&a);
     return is_fixed;
 }
@@ -102,11 +100,10 @@ static void sweep_records(struct sched *s, struct sched_timer *timer)
     r = store_next_record(s->store, KIND, r);
     for (int n = 0; r && n < RECORDS_PER_STEP; n++) {
         const struct api_feature_record *next = store_next_record(s->store, KIND, r);
-        if (still_counts(s, r->kept_port)) {
+        if (still_counts(s, r->kept_port))
             buf_set(&all->last_key, r->key);
-        } else {
+        else
             free_port(s, r);
-        }
         r = next;
     }
 
@@ -165,7 +162,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 
     /* Only the stop itself counts, and not the pruning of a task that ended long ago. */
     const struct job *j = store_job(s->store, task_job(c->task));
-    bool was_active = c->from >= 0 && status_in((enum api_schedule_status)c->from, TASKS_ACTIVE);
+    bool was_active = task_was_in(c, TASKS_ACTIVE);
     const struct task *t = was_active && is_idle_service(j) ? placed_task(j, c->task) : NULL;
     for (uint32_t i = 0; t && i < config_fixed_ports(t->config); i++)
         keep_port(s, t, t->config->ports->fixed[i].number);

@@ -31,9 +31,7 @@ static void free_place(struct sched *s, struct planned_place *p)
     assert(p->job->places == p || p->prev_of_job->next_of_job == p);
     assert(p->job->places != p || p->next_of_job || p->prev_of_job == p);
     DL_DELETE2(p->job->places, p, prev_of_job, next_of_job);
-    if (!p->job->places) {
-        map_delete(&s->placement->planned, p->job);
-    }
+    if (!p->job->places) map_delete(&s->placement->planned, p->job);
     free(p);
 }
 

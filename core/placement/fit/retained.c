@@ -94,8 +94,7 @@ static void resize(struct sched *s, const struct retention *r, const struct job 
     for (uint32_t i = 0; i < tasks.n; i++) {
         const struct task *t = tasks.v[i];
         if (store_job_of(t) != j || !str_eq(t->slave_id, agent.id) || status_in(t->status, TASKS_STOPPING)) continue;
-        struct request used;
-        request_init(&used, t->config->api, &s->config);
+        struct request used = request_of(t->config->api, &s->config);
         if (gives_room_back(r, t->instance_id)) deduct(s, first, j, used);
     }
     for (const struct hold *h = all; h; h = h->next) {

@@ -138,8 +138,7 @@ static void hold_room(struct sched *s, struct room_wait *w, const struct fit_que
     if (found->fits_in_place) {
         memset(w->hold->request.total, 0, sizeof(w->hold->request.total));
     } else if (q->present && str_eq(q->present->slave_id, found->agent.id)) {
-        struct request used;
-        request_init(&used, q->present->config->api, &s->config);
+        struct request used = request_of(q->present->config->api, &s->config);
         hold_deduct(s, w->hold, &used);
     }
     set_hold(s, w->hold, state, found->agent);
@@ -280,9 +279,8 @@ void room_wait_take_turn(struct sched *s, struct room_wait *w)
 
     w->needs_removals = best.verdict != FIT_YES;
     enum room_status before = w->status, status = judge(s, &w->request, &q, &best, is_final);
-    if (status == ROOM_MISSING && (has_seen_all || before != ROOM_MISSING)) {
+    if (status == ROOM_MISSING && (has_seen_all || before != ROOM_MISSING))
         buf_set(&w->misfit, fit_describe_misfit(s, &best));
-    }
 
     if (status == ROOM_READY) {
         hold_room(s, w, &q, HOLD_READY, &best);

@@ -31,8 +31,7 @@ struct fit_agent fit_agent_of_task(const struct sched *s, const struct task *t)
 
 const struct api_host_attributes *fit_next_host(const struct sched *s, struct buf *last)
 {
-    struct str after = { last->len ? buf_cstr(last) : NULL, (uint32_t)last->len };
-    const struct api_host_attributes *host = store_next_host(s->store, after);
+    const struct api_host_attributes *host = store_next_host(s->store, buf_str_or_unset(last));
     buf_reset(last);
     if (host) buf_add_str(last, host->host);
     return host;

@@ -46,7 +46,7 @@ static int64_t debt(struct sched *s)
 
 /* ---------------- waking ---------------- */
 
-void wakeups_wake(struct sched *s, struct room_wait *w)
+static void wakeups_wake(struct sched *s, struct room_wait *w)
 {
     if (w->status == ROOM_READY || timer_is_set(&w->turn.ready) || room_wait_pauses(s, w)) return;
     turns_begin(s, &w->turn);
@@ -124,12 +124,6 @@ void wakeups_remove(struct sched *s, struct room_wait *w)
     sched_timer_cancel(s, &all->pace);
     sched_timer_cancel(s, &all->late);
     all->fresh = (struct offer_traits){ 0 };
-}
-
-void wakeups_release(struct sched *s)
-{
-    struct wakeups *all = wakeups_of(s);
-    map_delete_all(&all->declined);
 }
 
 void wakeups_search_again(struct sched *s, struct room_wait *w)

@@ -26,7 +26,6 @@ struct wakeups {
 /* Adds the wait, and wakes it. */
 void wakeups_add(struct sched *s, struct room_wait *w);
 void wakeups_remove(struct sched *s, struct room_wait *w);
-void wakeups_wake(struct sched *s, struct room_wait *w);
 /* Makes the wait search all agents again, after a change that concerns no other wait. */
 void wakeups_search_again(struct sched *s, struct room_wait *w);
 /* Returns the search through all agents that this turn continues; NULL: it has none. */
@@ -37,7 +36,6 @@ void wakeups_end_turn(struct sched *s, struct room_wait *w, bool has_seen_all, u
 bool wakeups_awaits_offer(const struct sched *s, struct str agent_id);
 /* What the agent's declined offer had, by resource; NULL: no such offer is awaited. */
 const milli *wakeups_declined_amounts(const struct sched *s, struct str agent_id, bool revocable);
-void wakeups_release(struct sched *s);
 
 /* ---- events ---- */
 

@@ -7,7 +7,7 @@
 
 /* ---------------- attributes ---------------- */
 
-void attribute_set_add(struct attribute_set *s, struct str name, struct str value)
+static void attribute_set_add(struct attribute_set *s, struct str name, struct str value)
 {
     uint64_t h = attribute_hash(name, value);
     uint32_t bit = (uint32_t)((h ^ (h >> 32)) % (64 * ATTRIBUTE_WORDS));

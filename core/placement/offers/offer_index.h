@@ -13,7 +13,6 @@ enum { ATTRIBUTE_WORDS = 4 };
 struct attribute_set {
     uint64_t w[ATTRIBUTE_WORDS];
 };
-void attribute_set_add(struct attribute_set *s, struct str name, struct str value);
 void attribute_set_add_host(struct attribute_set *s, const struct api_host_attributes *host);
 static inline bool attribute_sets_meet(const struct attribute_set *a, const struct attribute_set *b)
 {

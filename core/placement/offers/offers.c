@@ -236,8 +236,7 @@ static void copy_resources(struct held_offer *h, const struct offer *o)
     for (uint32_t i = 0; i < o->n_resources; i++) {
         struct offer_resource *r = &h->offer.resources[i];
         *r = o->resources[i];
-        r->ranges = ARENA_ARRAY(a, struct port_range, r->n_ranges);
-        if (r->n_ranges) memcpy(r->ranges, o->resources[i].ranges, r->n_ranges * sizeof(*r->ranges));
+        r->ranges = ARENA_EXTEND(a, r->ranges, r->n_ranges, 0);
     }
 }
 
@@ -257,11 +256,10 @@ static void copy_volumes(struct held_offer *h, const struct offer *o)
 struct held_offer *offers_add_agent(struct sched *s, struct str agent_id, struct str hostname)
 {
     struct held_offer *h = xcalloc(1, sizeof(*h) + agent_id.n + hostname.n + 2);
-    memcpy(h->names, agent_id.p, agent_id.n);
-    memcpy(h->names + agent_id.n + 1, hostname.p, hostname.n);
-    h->offer = (struct offer){ .agent_id = { h->names, agent_id.n },
-                               .hostname = { h->names + agent_id.n + 1, hostname.n },
-                               .unavailable_from_ms = -1 };
+    char *at = h->names;
+    h->offer.agent_id = str_put(&at, agent_id);
+    h->offer.hostname = str_put(&at, hostname);
+    h->offer.unavailable_from_ms = -1;
     h->key = agent_key(agent_id);
     map_add(&s->placement->offers.by_agent, &h->by_agent, h->offer.agent_id);
     return h;

@@ -121,8 +121,7 @@ void outlook_on_task_gone(struct sched *s, const struct task *t)
     struct held_offer *o = offers_find_agent(s, t->slave_id);
     if (!o) o = offers_add_agent(s, t->slave_id, t->slave_host);
 
-    struct request freed;
-    request_init(&freed, t->config->api, &s->config);
+    struct request freed = request_of(t->config->api, &s->config);
     if (was_offered_early(s, o, t, freed.total[RES_CPUS])) {
         o->surplus_cpus = 0;
     } else {

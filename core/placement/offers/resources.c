@@ -90,6 +90,13 @@ milli bag_available(const struct bag *b, enum resource_kind kind, bool revocable
     return sum;
 }
 
+bool bag_covers(const struct bag *b, const struct request *r, const struct sched_config *sc)
+{
+    for (enum resource_kind kind = 0; kind < RES_KINDS; kind++)
+        if (bag_available(b, kind, r->revocable, sc) < r->total[kind]) return false;
+    return true;
+}
+
 void bag_list_available(const struct bag *b, bool revocable_task, const struct sched_config *sc, milli sum[RES_KINDS])
 {
     for (uint32_t i = 0; i < b->n; i++)
@@ -178,9 +185,7 @@ static void remove_range(struct bag_entry *e, struct arena *a, uint32_t at, uint
         r->ranges[at].end--;
     } else {
         if (r->n_ranges == e->cap_ranges) {
-            struct port_range *more = ARENA_ARRAY(a, struct port_range, 2 * e->cap_ranges + 2);
-            memcpy(more, r->ranges, r->n_ranges * sizeof(*more));
-            r->ranges = more;
+            r->ranges = ARENA_EXTEND(a, r->ranges, r->n_ranges, e->cap_ranges + 2);
             e->cap_ranges = 2 * e->cap_ranges + 2;
         }
         r->ranges[at].end = port - 1;
@@ -286,8 +291,7 @@ void bag_take(struct bag *b, const struct request *r, const uint32_t *ports, uin
     *ret_executor = (struct carves){ 0 };
     take_all(b, r->task, r->revocable, sc, ret_task);
     if (n_ports) {
-        uint32_t *sorted = ARENA_ARRAY(a, uint32_t, n_ports);
-        memcpy(sorted, ports, n_ports * sizeof(*sorted));
+        uint32_t *sorted = ARENA_EXTEND(a, ports, n_ports, 0);
         sort_ports(sorted, n_ports);
         take_ports(b, sorted, n_ports, true, r->revocable, sc, a, ret_task);
         take_ports(b, sorted, n_ports, false, r->revocable, sc, a, ret_task);

@@ -22,6 +22,13 @@ struct request {
 /* config must be valid. An unset or unknown tier counts as the default tier, an unknown executor as none. */
 void request_init(struct request *r, const struct api_task_config *config, const struct sched_config *sc);
 
+static inline struct request request_of(const struct api_task_config *config, const struct sched_config *sc)
+{
+    struct request r;
+    request_init(&r, config, sc);
+    return r;
+}
+
 /* Whether tasks of revocable tiers get this resource as a revocable one. */
 bool resource_is_revocable(enum resource_kind kind, const struct sched_config *sc);
 
@@ -38,6 +45,7 @@ struct bag {
 void bag_init(struct bag *b, const struct offer *o, struct arena *a);
 /* What a task may take, depending on whether its tier is revocable. */
 milli bag_available(const struct bag *b, enum resource_kind kind, bool revocable_task, const struct sched_config *sc);
+bool bag_covers(const struct bag *b, const struct request *r, const struct sched_config *sc);
 /* Adds bag_available() of each kind to `sum`. */
 void bag_list_available(const struct bag *b, bool revocable_task, const struct sched_config *sc, milli sum[RES_KINDS]);
 /* Adds bag_available() of each kind to sum[revocable_task], or subtracts it (sign -1). */

@@ -70,13 +70,6 @@ bool revive_has_declined(const struct sched *s, const struct offer_need *need)
     return s->mono_ms < u->until_ms && traits_may_fit_soon(&u->traits, need);
 }
 
-/* The step that the timer causes ends with revive_on_step_end(). */
-static void on_allowed(struct sched *s, struct sched_timer *t)
-{
-    (void)s;
-    (void)t;
-}
-
 void revive_on_step_end(struct sched *s)
 {
     struct revive *r = &s->placement->revive;
@@ -89,7 +82,7 @@ void revive_on_step_end(struct sched *s)
 
     if (s->mono_ms < r->allowed_ms) {
         if (!sched_timer_is_set(&r->timer))
-            sched_timer_set(s, &r->timer, TIMER_NEEDS_FRAMEWORK, r->allowed_ms - s->mono_ms, on_allowed);
+            sched_timer_set(s, &r->timer, TIMER_NEEDS_FRAMEWORK, r->allowed_ms - s->mono_ms, NULL);
         return;
     }
     (void)step_effect(&s->step, EFFECT_REVIVE);

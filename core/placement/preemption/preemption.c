@@ -27,12 +27,12 @@ enum { MAX_TRIES = 10 };
 
 /* An agent on which a task of the group would fit after preemptions. No other group gets it meanwhile. */
 struct found_agent {
+    struct map_link by_agent; /* first member */
     struct sched_timer timer; /* its end */
     struct group *group;
     struct found_agent *prev, *next; /* of the group */
-    struct str agent_id, host;
+    struct str host;
     struct preemption_cost cost;
-    UT_hash_handle hh; /* by agent */
     char bytes[];
 };
 
@@ -42,7 +42,7 @@ struct preemption {
     struct group *searching; /* in the present one; the first one has its turn */
     bool had_doubts;         /* at the last search, some tasks may have been gone already */
     int64_t registered_ms;   /* monotonic clock */
-    struct found_agent *found;
+    struct map found;
     struct cache_stats found_stats;
     struct stat *runs, *unmatched;
 };
@@ -71,6 +71,10 @@ static void count_job(struct sched *s, enum job_stat which, struct str job, uint
     if (n) stat_add(stats_int_untracked(s->stats, job_stat_name(s, which, job)), (int64_t)n);
 }
 
+static const char *const search_stats[] = { [ATTEMPTS] = "preemptor_slot_search_attempts_for",
+                                            [FOUND] = "preemptor_slot_search_successful_for",
+                                            [NOT_FOUND] = "preemptor_slot_search_failed_for" };
+
 static struct stat *tier_stat(struct sched *s, const char *name, bool production)
 {
     return stats_intf(s->stats, "%s_%s", name, production ? "prod" : "non_prod");
@@ -78,9 +82,7 @@ static struct stat *tier_stat(struct sched *s, const char *name, bool production
 
 static void count_search(struct sched *s, const struct group *g, enum job_stat which, uint64_t n)
 {
-    static const char *const names[] = { "preemptor_slot_search_attempts_for", "preemptor_slot_search_successful_for",
-                                         "preemptor_slot_search_failed_for" };
-    stat_add(tier_stat(s, names[which], g->config->api->production), (int64_t)n);
+    stat_add(tier_stat(s, search_stats[which], g->config->api->production), (int64_t)n);
     count_job(s, which, g->name, n);
 }
 
@@ -91,13 +93,12 @@ static void count_validation(struct sched *s, const struct group *g, bool valid)
 }
 
 /* All totals are there from the start. */
-static void init_stats(struct sched *s)
+static void init(struct sched *s)
 {
+    assert(s->config.preemption_slot_search_interval > 0);
     struct preemption *p = s->preemption;
     for (int production = 0; production < 2; production++) {
-        tier_stat(s, "preemptor_slot_search_attempts_for", production);
-        tier_stat(s, "preemptor_slot_search_successful_for", production);
-        tier_stat(s, "preemptor_slot_search_failed_for", production);
+        for (int which = ATTEMPTS; which <= NOT_FOUND; which++) tier_stat(s, search_stats[which], production);
         tier_stat(s, "preemptor_tasks_preempted", production);
     }
     stats_int(s->stats, "preemptor_slot_validation_successful");
@@ -114,12 +115,11 @@ static void init_stats(struct sched *s)
 static void drop_found(struct sched *s, struct found_agent *f, bool expired)
 {
     sched_timer_cancel(s, &f->timer);
-    victim_index_touch(s, f->agent_id, (struct str){ 0 });
-    HASH_DEL(s->preemption->found, f);
+    victim_index_touch(s, f->by_agent.key, (struct str){ 0 });
     DL_DELETE(f->group->search.found, f);
     f->group->search.n_found--;
     cache_stats_removed(&s->preemption->found_stats, expired);
-    free(f);
+    map_delete(&s->preemption->found, f);
 }
 
 static void on_hold_end(struct sched *s, struct sched_timer *t)
@@ -129,14 +129,9 @@ static void on_hold_end(struct sched *s, struct sched_timer *t)
 
 static void add_found(struct sched *s, struct group *g, const struct agent_victims *a)
 {
-    struct str id = a->agent_id, host = a->host;
-    struct found_agent *f = xcalloc(1, sizeof(*f) + id.n + host.n);
-    memcpy(f->bytes, id.p, id.n);
-    memcpy(f->bytes + id.n, host.p, host.n);
-    f->agent_id = (struct str){ f->bytes, id.n };
-    f->host = (struct str){ f->bytes + id.n, host.n };
+    struct found_agent *f = map_add_new(&s->preemption->found, a->agent_id, sizeof(*f) + a->host.n + 1);
+    f->host = str_put(&(char *){ f->bytes }, a->host);
     f->group = g;
-    HASH_ADD_KEYPTR(hh, s->preemption->found, f->agent_id.p, f->agent_id.n, f);
     f->cost = a->cost;
     struct found_agent *dearer = g->search.found;
     if (dearer && cost_cmp(&dearer->prev->cost, &f->cost) <= 0) dearer = NULL;
@@ -151,9 +146,7 @@ bool preemption_may_use(const struct sched *s, struct fit_agent agent)
 {
     for (const struct hold *h = holds_on(s, agent.host->host); h; h = h->next)
         if (h->state == HOLD_PREEMPTING && str_eq(h->agent_id, agent.id)) return false;
-    struct found_agent *f;
-    HASH_FIND(hh, s->preemption->found, agent.id.p, agent.id.n, f);
-    return !f;
+    return !map_find(&s->preemption->found, agent.id);
 }
 
 /* ---------------- who searches ---------------- */
@@ -335,7 +328,8 @@ static bool take_room(struct sched *s, const struct pending_task *p, struct fit_
 static bool use_found(struct sched *s, struct group *g)
 {
     struct found_agent *f = g->search.found;
-    struct fit_agent agent = fit_agent_of(s, store_host(s->store, f->host), arena_str(&s->step.scratch, f->agent_id));
+    struct fit_agent agent =
+        fit_agent_of(s, store_host(s->store, f->host), arena_str(&s->step.scratch, f->by_agent.key));
     struct preemption_cost cost = f->cost;
     drop_found(s, f, false);
     bool valid = take_room(s, g->unbooked, agent, &cost);
@@ -446,18 +440,7 @@ static void stop(struct sched *s)
     sched_timer_cancel(s, &p->search);
     sched_timer_cancel(s, &p->slice);
     while (p->searching) leave_search(p->searching);
-    while (p->found) drop_found(s, p->found, false);
-}
-
-static void init(struct sched *s)
-{
-    assert(s->config.preemption_slot_search_interval > 0);
-    init_stats(s);
-}
-
-static void release(struct sched *s)
-{
-    stop(s);
+    while (p->found.first) drop_found(s, (struct found_agent *)p->found.first, false);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -472,7 +455,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 /* Whether a task can be preempted now, and could not before, or the other way round. */
 static bool changes_victims(const struct task_changed *c)
 {
-    bool was = c->from >= 0 && status_in((enum api_schedule_status)c->from, PREEMPTIBLE_STATES);
+    bool was = task_was_in(c, PREEMPTIBLE_STATES);
     return c->task->status == API_SCHEDULE_STATUS_PREEMPTING ||
            was != (!c->deleted && status_in(c->task->status, PREEMPTIBLE_STATES));
 }
@@ -496,7 +479,7 @@ const struct sched_feature preemption_feature = {
     .replayed_states = ST(PREEMPTING),
     .state = FEATURE_STATE(preemption),
     .init = init,
-    .release = release,
+    .release = stop,
     .on_event = on_event,
     .on_task_changed = on_task_changed,
     .on_host_changed = on_host_changed,

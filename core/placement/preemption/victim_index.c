@@ -73,11 +73,10 @@ static void fetch_agent(const struct agent_victims *a)
 
 static struct agent_victims *add(struct victim_index *x, struct str id, struct str host)
 {
-    struct agent_victims *a = xcalloc(1, sizeof(*a) + id.n + host.n);
-    memcpy(a->bytes, id.p, id.n);
-    memcpy(a->bytes + id.n, host.p, host.n);
-    a->agent_id = (struct str){ a->bytes, id.n };
-    a->host = (struct str){ a->bytes + id.n, host.n };
+    struct agent_victims *a = xcalloc(1, sizeof(*a) + id.n + host.n + 2);
+    char *at = a->bytes;
+    a->agent_id = str_put(&at, id);
+    a->host = str_put(&at, host);
     table_add(&x->agents, &a->by_id, hash_key(id.p, id.n));
     append(x, a);
     return a;
@@ -128,11 +127,8 @@ static struct task_list tasks_on(struct sched *s, struct str host)
 static uint32_t agents_of(const struct task_list *l, struct str *agents)
 {
     uint32_t n = 0;
-    for (uint32_t i = 0; i < l->n && n < HOST_AGENTS; i++) {
-        uint32_t k = 0;
-        while (k < n && !str_eq(agents[k], l->v[i]->slave_id)) k++;
-        if (k == n && l->v[i]->slave_id.p) agents[n++] = l->v[i]->slave_id;
-    }
+    for (uint32_t i = 0; i < l->n && n < HOST_AGENTS; i++)
+        if (l->v[i]->slave_id.p && !strs_contain(agents, n, l->v[i]->slave_id)) agents[n++] = l->v[i]->slave_id;
     return n;
 }
 
@@ -171,8 +167,7 @@ void victim_index_restart(struct sched *s)
 static void add_victim(struct sched *s, struct agent_victims *a, const struct task *t)
 {
     const struct api_task_config *config = t->config->api;
-    struct request r;
-    request_init(&r, config, &s->config);
+    struct request r = request_of(config, &s->config);
     struct preemption_cost cost = victim_cost(t, &r);
     for (int i = 0; i < COST_FIELDS; i++)
         if (!a->n_classes || cost.v[i] < a->cheapest.v[i]) a->cheapest.v[i] = cost.v[i];
@@ -255,8 +250,7 @@ bool victim_index_fill(struct sched *s, uint32_t *looks, uint32_t limit)
     struct victim_index *x = index_of(s);
     while (!x->is_complete && *looks < limit) {
         const struct api_host_attributes *hosts[STORE_FETCHED_AT_ONCE];
-        struct str at = { x->at.len ? buf_cstr(&x->at) : NULL, (uint32_t)x->at.len };
-        uint32_t n = store_next_hosts(s->store, at, hosts, STORE_FETCHED_AT_ONCE), done = 0;
+        uint32_t n = store_next_hosts(s->store, buf_str_or_unset(&x->at), hosts, STORE_FETCHED_AT_ONCE), done = 0;
         x->is_complete = !n;
         if (!n) break;
         fetch_hosts(s, hosts, n);

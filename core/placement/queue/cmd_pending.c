@@ -96,7 +96,7 @@ static uint32_t fill_reasons(void *arg, struct answer_tasks *tasks, struct arena
         const struct pending_group *g = pending_groups_find(&index, l.v[i]);
         v[i] = (struct api_pending_reason){ .task_id = l.v[i]->id, .reason = g ? g->reason : STR("") };
     }
-    table_release(&index.table);
+    map_clear(&index);
     answer->result = (struct api_get_pending_reason_result){ .has_reasons = true, .n_reasons = l.n, .reasons = v };
     return l.n;
 }

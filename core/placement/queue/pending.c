@@ -154,12 +154,11 @@ static void group_free(struct sched *s, struct group *g)
     turns_leave(s, &g->turn);
     DL_DELETE(*list_of(s, g), g);
     cursors_skip(s->placement->pending.cursors, g, group_of(g->by_key.next));
-    map_remove(&s->placement->pending.groups, &g->by_key);
     config_unref(g->config);
     fit_search_release(&g->room_search);
     buf_release(&g->data.obstacle);
     arena_release(&g->arena);
-    free(g);
+    map_delete(&s->placement->pending.groups, g);
 }
 
 struct pending_task *pending_find(const struct sched *s, struct str id)

@@ -36,7 +36,8 @@ static const struct usage *capacity(const struct sched *s)
     if (t->capacity_ms && s->mono_ms - t->capacity_ms < CAPACITY_MS) return &t->capacity;
     t->capacity = s->placement->offers.free;
     store_each_role(s->store, add_role, &t->capacity);
-    for (const struct waiting_role *r = t->roles; r; r = r->hh.next) usage_add(&t->capacity, r->pending, -1);
+    for (const struct map_link *l = t->roles.first; l; l = l->next)
+        usage_add(&t->capacity, ((const struct waiting_role *)l)->pending, -1);
     t->capacity_ms = s->mono_ms;
     return &t->capacity;
 }
@@ -63,9 +64,7 @@ static int64_t dominant_share(const struct sched *s, struct str name, struct usa
 
 static struct waiting_role *find(const struct sched *s, struct str name)
 {
-    struct waiting_role *r;
-    HASH_FIND(hh, s->placement->turns.roles, name.p, name.n, r);
-    return r;
+    return (struct waiting_role *)map_find(&s->placement->turns.roles, name);
 }
 
 int64_t turns_share(const struct sched *s, struct str name)
@@ -77,12 +76,7 @@ int64_t turns_share(const struct sched *s, struct str name)
 void turns_join(struct sched *s, struct turn *t, struct str name)
 {
     struct waiting_role *r = find(s, name);
-    if (!r) {
-        r = xcalloc(1, sizeof(*r) + name.n + 1);
-        memcpy(r->name, name.p, name.n);
-        r->name_n = name.n;
-        HASH_ADD_KEYPTR(hh, s->placement->turns.roles, r->name, r->name_n, r);
-    }
+    if (!r) r = map_add_new(&s->placement->turns.roles, name, sizeof(*r));
     r->n_entries++;
     t->role = r;
 }
@@ -102,14 +96,13 @@ void turns_leave(struct sched *s, struct turn *t)
     turns_end(s, t);
     if (--r->n_entries) return;
     assert(!r->ready.n);
-    HASH_DEL(s->placement->turns.roles, r);
     timers_release(&r->ready);
-    free(r);
+    map_delete(&s->placement->turns.roles, r);
 }
 
 void turns_release(struct sched *s)
 {
-    assert(!s->placement->turns.roles);
+    assert(!s->placement->turns.roles.first);
     timers_release(&s->placement->turns.by_share);
 }
 
@@ -155,7 +148,7 @@ struct turn *turns_next(struct sched *s)
         struct waiting_role *r = container_of(t, struct waiting_role, turn);
         struct turn *first = container_of(timers_first(&r->ready), struct turn, ready);
         if (by_share->n == 1) return first;
-        struct str name = { r->name, r->name_n };
+        struct str name = r->by_name.key;
         int64_t share = r->n_ready_waits ? (int64_t)first->arrival : AFTER_WAITS + dominant_share(s, name, r->pending);
         if (first->is_preemptible) share += AFTER_PRODUCTION;
         if (share <= t->due_ms) return first;

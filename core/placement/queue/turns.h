@@ -2,6 +2,7 @@
 #ifndef AURORA_CORE_PLACEMENT_QUEUE_TURNS_H
 #define AURORA_CORE_PLACEMENT_QUEUE_TURNS_H
 
+#include "core/base/map.h"
 #include "core/sched/sched_impl.h"
 
 /* An entry's place in the queue. */
@@ -17,17 +18,15 @@ struct turn {
 
 /* A role with pending tasks or waits. */
 struct waiting_role {
-    struct usage pending; /* of these tasks */
+    struct map_link by_name; /* first member */
+    struct usage pending;    /* of these tasks */
     uint32_t n_entries, n_ready_waits, served;
     struct timers ready; /* its ready entries, by their order */
     struct timer turn;   /* among the roles that have any */
-    UT_hash_handle hh;   /* by name */
-    uint32_t name_n;
-    char name[];
 };
 
 struct turns {
-    struct waiting_role *roles;
+    struct map roles;
     struct timers by_share; /* roles with ready entries */
     struct usage capacity;  /* of the cluster, at capacity_ms */
     int64_t capacity_ms;

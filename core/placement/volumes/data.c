@@ -7,6 +7,7 @@
 #include "core/placement/assign/assignment.h"
 #include "core/placement/fit/bookings.h"
 #include "core/tasks/status.h"
+#include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
 #include "core/volumes/volume_check.h"
 
@@ -197,8 +198,7 @@ bool data_may_preempt(const struct sched *s, const struct group *g)
 
 /* ---------------- operations ---------------- */
 
-static void request_creation(struct sched *s, struct group *g, const struct api_persistent_volume *v,
-                             struct held_offer *o)
+struct volume_operation *data_take_disk(struct sched *s, const struct api_persistent_volume *v, struct held_offer *o)
 {
     struct arena *a = &s->step.update->arena;
     struct bag_entry *disk = disk_for_volume(&o->bag, v->size_mb * MILLI);
@@ -207,14 +207,19 @@ static void request_creation(struct sched *s, struct group *g, const struct api_
 
     struct volume_operation *op = ARENA_NEW(a, struct volume_operation);
     op->creates = true;
+    op->volume = (struct offer_volume){ .index = disk->res.index,
+                                        .size = v->size_mb * MILLI,
+                                        .id = arena_str(a, v->id),
+                                        .instance = arena_strf(a, "%s/%d", job_key_text(v->job, a).p, v->instance),
+                                        .cluster = s->config.cluster_name };
+    return op;
+}
+
+static void request_creation(struct sched *s, struct group *g, const struct api_persistent_volume *v,
+                             struct held_offer *o)
+{
+    struct volume_operation *op = data_take_disk(s, v, o);
     op->opens = launch_needs_volume_group(config_plan(g->config));
-    op->volume = (struct offer_volume){
-        .index = disk->res.index,
-        .size = v->size_mb * MILLI,
-        .id = arena_str(a, v->id),
-        .instance = arena_strf(a, "%.*s/%d", STR_ARG(g->name), v->instance),
-        .cluster = s->config.cluster_name,
-    };
     offer_accept(s, o, op, 1);
 
     int64_t wait_ms = g->data.n_attempts < 5 ? FIRST_RETRY_MS << g->data.n_attempts : LONGEST_RETRY_MS;
@@ -313,8 +318,7 @@ void data_clean_offer(struct sched *s, struct held_offer *o)
 void placement_delete_volume(struct sched *s, const struct api_persistent_volume *v)
 {
     struct held_offer *o = data_agent(s, v);
-    const struct job *j = store_job(s->store, v->job);
-    const struct task *t = j ? store_job_instance(j, v->instance) : NULL;
+    const struct task *t = store_instance(s->store, v->job, v->instance);
     struct pending_task *waiting = t ? pending_find(s, t->id) : NULL;
     bool is_offered = o && volume_in_offer(v, &o->offer);
     volume_mark_deleted(s, v);

@@ -53,6 +53,8 @@ struct agent_disks {
 void data_note_disks(struct held_offer *o);
 /* The entry from which a volume of this size can be made; NULL: none. */
 struct bag_entry *disk_for_volume(const struct bag *bag, milli size);
+/* Takes the disk for a new volume from the offer, and returns the operation that creates it. */
+struct volume_operation *data_take_disk(struct sched *s, const struct api_persistent_volume *v, struct held_offer *o);
 /* At most so many new volumes of this size fit on the agent, which may be NULL, whatever its outlook says. */
 int64_t data_volume_capacity(const struct held_offer *o, milli size);
 

@@ -120,9 +120,7 @@ static void on_discard(struct sched *s, struct sched_timer *timer)
         return;
     }
 
-    char attempt[UUID_SIZE];
-    uuid_random(attempt, &s->rng);
-    u->task_id = arena_strf(&u->arena, DISCARD_TASK_PREFIX "%s", attempt);
+    u->task_id = arena_strf(&u->arena, DISCARD_TASK_PREFIX "%s", uuid_new(&s->rng, &u->arena).p);
     u->change.key = thrift_clone(&api_job_key_desc, u->change.key, &u->arena);
     u->change.copy_id = arena_str(&u->arena, u->change.copy_id);
     u->change.spare_id = arena_str(&u->arena, u->change.spare_id);
@@ -176,20 +174,16 @@ void directory_delete_copy(struct sched *s, const struct api_job_key *key, struc
 
 void directory_delete(struct sched *s, const struct api_job_key *key)
 {
-    char id[UUID_SIZE];
-    uuid_random(id, &s->rng);
-    directory_begin_deletion(s, key, str_c(id), (struct str){ 0 });
+    directory_begin_deletion(s, key, uuid_new(&s->rng, &s->step.scratch), (struct str){ 0 });
     discard_soon(s);
 }
 
 struct str directory_retire(struct sched *s, const struct api_job_key *key)
 {
-    char id[UUID_SIZE], spare_id[UUID_SIZE];
-    uuid_random(id, &s->rng);
-    uuid_random(spare_id, &s->rng);
-    directory_begin_deletion(s, key, str_c(id), str_c(spare_id));
+    struct str id = uuid_new(&s->rng, &s->step.scratch), spare_id = uuid_new(&s->rng, &s->step.scratch);
+    directory_begin_deletion(s, key, id, spare_id);
     discard_soon(s);
-    return arena_str(&s->step.scratch, str_c(spare_id));
+    return spare_id;
 }
 
 /* ---------------- the feature ---------------- */

@@ -79,8 +79,7 @@ static void begin_search(struct sched *s, const struct copy_wish *w, struct copy
 
 static bool instance_runs_on(const struct sched *s, const struct copy_wish *w, const struct held_offer *o)
 {
-    const struct job *j = store_job(s->store, w->volume.job);
-    const struct task *t = j ? store_job_instance(j, w->volume.instance) : NULL;
+    const struct task *t = store_instance(s->store, w->volume.job, w->volume.instance);
     return t && str_eq(t->slave_id, o->offer.agent_id);
 }
 
@@ -176,8 +175,7 @@ bool spare_has_room(struct sched *s, const struct api_persistent_volume *v, cons
     search.question.horizon = FIT_SETTLED;
 
     /* The spare grows before the launch. */
-    if (task_data_mb(t->config->api) > v->size_mb)
-        search.request.total[RES_DISK_MB] += (task_data_mb(t->config->api) - v->size_mb) * MILLI;
+    search.request.total[RES_DISK_MB] += volume_shortfall_mb(v, t->config->api) * MILLI;
 
     struct fit_answer answer;
     struct fit_agent agent = fit_agent_of(s, store_host(s->store, v->host), v->agent_id);
@@ -203,8 +201,7 @@ const char *copy_host_obstacle(struct sched *s, const struct api_persistent_volu
 
     struct buf why = { 0 };
     veto_text(&vetoes.v[0], &why);
-    struct str text = buf_take(&why, &s->step.scratch);
-    return text.p;
+    return buf_take(&why, &s->step.scratch).p;
 }
 
 bool copy_agent_is_offered(const struct sched *s, const struct api_persistent_volume *v)
@@ -261,7 +258,7 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
     task.dump.task_id = arena_str(a, task.dump.task_id);
     task.dump.script = arena_str(a, task.dump.script);
     task.dump.cover_script = arena_str(a, task.dump.cover_script);
-    op->transfer = memcpy(ARENA_NEW(a, struct transfer_task), &task, sizeof(task));
+    op->transfer = ARENA_COPY(a, &task);
 
     record_task(s, owner, transfer_task_id(task.transfer_id, task.side, a), &o->offer, &r);
     offer_accept(s, o, op, 1);
@@ -269,23 +266,10 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
 
 static struct volume_operation *begin_creation(struct sched *s, const struct copy_wish *w, struct held_offer *o)
 {
-    const struct api_persistent_volume *v = &w->volume;
-    struct arena *a = &s->step.update->arena;
     assert(o);
-    struct bag_entry *disk = disk_for_volume(&o->bag, v->size_mb * MILLI);
-    assert(disk);
-    disk->res.amount -= v->size_mb * MILLI;
-    if (!store_volume(s->store, v->id)) volume_begin_copy(s, *v, w->config, &o->offer, w->is_for_dump);
-
-    struct volume_operation *creation = ARENA_NEW(a, struct volume_operation);
-    creation->creates = true;
-    creation->volume =
-        (struct offer_volume){ .index = disk->res.index,
-                               .size = v->size_mb * MILLI,
-                               .id = arena_str(a, v->id),
-                               .instance = arena_strf(a, "%s/%d", job_key_text(v->job, a).p, v->instance),
-                               .cluster = s->config.cluster_name,
-                               .is_copy = true };
+    if (!store_volume(s->store, w->volume.id)) volume_begin_copy(s, w->volume, w->config, &o->offer, w->is_for_dump);
+    struct volume_operation *creation = data_take_disk(s, &w->volume, o);
+    creation->volume.is_copy = true;
     return creation;
 }
 
@@ -365,16 +349,14 @@ const char *copy_prepare_volume(struct sched *s, const struct api_persistent_vol
 static bool has_room_for_loader(const struct sched *s, struct held_offer *o, const struct api_persistent_volume *v,
                                 const struct request *r)
 {
-    for (enum resource_kind kind = 0; kind < RES_KINDS; kind++)
-        if (bag_available(&o->bag, kind, r->revocable, &s->config) < r->total[kind]) return false;
+    if (!bag_covers(&o->bag, r, &s->config)) return false;
     return spare_for_task(s, o, v, RES_CPUS, r->revocable) >= r->total[RES_CPUS] &&
            spare_for_task(s, o, v, RES_RAM_MB, r->revocable) >= r->total[RES_RAM_MB];
 }
 
 bool copy_loader_fits(struct sched *s, const struct api_persistent_volume *v, const struct api_task_config *loader)
 {
-    struct request r;
-    request_init(&r, loader, &s->config);
+    struct request r = request_of(loader, &s->config);
     r.total[RES_PORTS] = 0;
     r.total[RES_RAM_MB] += LEAST_RAM;
     struct held_offer *o = data_agent(s, v);
@@ -388,8 +370,7 @@ const char *copy_launch_loader(struct sched *s, struct operation *op, const stru
     if (obstacle) return obstacle;
 
     /* The loader's ports are in a network of its own. */
-    struct request r;
-    request_init(&r, loader->config->api, &s->config);
+    struct request r = request_of(loader->config->api, &s->config);
     r.task[RES_PORTS] = r.total[RES_PORTS] = 0;
     struct held_offer *o = data_agent(s, v);
     if (!has_room_for_loader(s, o, v, &r)) return "the new volume's agent has no room for the job";
@@ -441,8 +422,7 @@ void copy_on_task_gone(struct sched *s, struct str host)
 
 void placement_follow_volume(struct sched *s, const struct api_job_key *job, int32_t instance)
 {
-    const struct job *j = store_job(s->store, job);
-    const struct task *t = j ? store_job_instance(j, instance) : NULL;
+    const struct task *t = store_instance(s->store, job, instance);
     if (!t) return;
     hold_review(s, job, instance);
 
