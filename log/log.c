@@ -307,7 +307,7 @@ static void on_part_closed(void *arg)
     void (*cb)(void *arg) = l->close_cb;
     void *cb_arg = l->close_arg;
     log_free(l);
-    cb(cb_arg);
+    if (cb) cb(cb_arg);
 }
 
 static void on_timer_closed(uv_handle_t *h)

@@ -3,6 +3,7 @@
 #include "core/base/alloc.h"
 #include "core/base/err.h"
 #include "net/addr.h"
+#include "net/handles.h"
 
 #include <errno.h>
 #include <stdalign.h>
@@ -21,7 +22,7 @@ struct datagram_server {
     struct datagram_config c;
     int fd;
     uv_poll_t poll;
-    uv_idle_t rest; /* active while part of the batch waits for the next event-loop iteration */
+    uv_idle_t *rest; /* active while part of the batch waits for the next event-loop iteration */
     struct mmsghdr batch[BATCH];
     int n_received, n_served; /* of the batch */
     struct datagram_slot slots[BATCH];
@@ -102,7 +103,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     struct datagram_server *s = poll->data;
     /* libuv stops the handle after an error of the socket, which the next read clears. */
     if (status < 0) (void)uv_poll_start(poll, UV_READABLE, on_readable);
-    if (s->n_served == s->n_received) serve_requests(&s->rest);
+    if (s->n_served == s->n_received) serve_requests(s->rest);
 }
 
 static int bind_socket(int fd, const struct sockaddr_storage *a)
@@ -139,8 +140,8 @@ int datagram_open(const struct datagram_config *c, const char *ip, uint16_t port
     }
     s->c = *c;
     s->fd = fd;
-    s->poll.data = s->rest.data = s;
-    (void)uv_idle_init(c->loop, &s->rest);
+    s->poll.data = s;
+    s->rest = loop_idle_new(c->loop, s);
     (void)uv_poll_start(&s->poll, UV_READABLE, on_readable);
     *ret = s;
     return 0;
@@ -153,14 +154,8 @@ static void on_poll_closed(uv_handle_t *h)
     free(s);
 }
 
-static void on_idle_closed(uv_handle_t *h)
-{
-    struct datagram_server *s = h->data;
-    uv_close((uv_handle_t *)&s->poll, on_poll_closed);
-}
-
 void datagram_close(struct datagram_server *s)
 {
-    (void)uv_poll_stop(&s->poll);
-    uv_close((uv_handle_t *)&s->rest, on_idle_closed);
+    loop_handle_free(s->rest);
+    uv_close((uv_handle_t *)&s->poll, on_poll_closed);
 }

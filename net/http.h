@@ -47,7 +47,6 @@ struct http_request {
     bool is_encrypted;
     struct sockaddr_storage peer;
     bool is_thrift; /* sent without HTTP; see http_server_config.thrift_as */
-    uint64_t id;    /* unique in this server; see http_find() */
     void *user;     /* for the handler; NULL at first */
     /* If the handler sets it, any response has it as Access-Control-Allow-Origin. It must outlast the request. */
     struct str allow_origin;
@@ -159,9 +158,6 @@ void http_stream_end(struct http_request *r);
 void http_stream_abort(struct http_request *r);
 /* The client has closed its side of the connection. It may still read, or be gone, which only a write would show. */
 bool http_client_ended(const struct http_request *r);
-
-/* The unanswered request with that id, or NULL. Does not find a request whose on_request has not returned. */
-struct http_request *http_find(struct http_server *s, uint64_t id);
 
 /* The reason phrase of a status code, such as "Not Found". */
 const char *http_status_text(int status);

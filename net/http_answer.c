@@ -140,7 +140,6 @@ static void remove_first(struct http_conn *c)
 {
     struct request *r = c->requests;
     bool close_after = r->close_after;
-    if (c->dispatching == r) c->dispatching = NULL;
     DL_DELETE(c->requests, r);
     c->n_requests--;
     c->request_bytes -= r->body_bytes;
@@ -173,11 +172,6 @@ void conn_advance(struct http_conn *c)
 static void complete(struct request *r, struct buf *body)
 {
     struct http_conn *c = r->pub.conn;
-    if (r->findable) {
-        HASH_DEL(c->server->by_id, r);
-        r->findable = false;
-    }
-    if (c->dispatching == r) c->dispatching = NULL;
     r->state = REQUEST_ANSWERED;
     if (body) {
         r->held_body = *body;

@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "net/addr.h"
 #include "net/channel.h"
+#include "net/handles.h"
 #include "net/http_parser.h"
 #include "net/tls.h"
 
@@ -15,16 +16,15 @@
 /* A connection serves a call, or is kept for the next one, or is closing. */
 struct client_conn {
     struct channel ch;
-    uv_timer_t timer; /* ends the call, or a kept connection */
+    uv_timer_t *timer; /* ends the call, or a kept connection */
     struct http_client *client;
-    struct client_conn *prev, *next;           /* in http_client.conns */
+    struct client_conn *prev, *next;           /* in http_client.conns, until it is closing */
     struct client_conn *kept_prev, *kept_next; /* in http_client.kept */
     struct http_call *call;
     uint64_t deadline; /* of the call, in loop time */
     struct http_parser parser;
     struct http_msg msg;
     bool used_before, is_kept, got_bytes, is_streaming;
-    unsigned n_handles;
 };
 
 struct http_client {
@@ -32,41 +32,18 @@ struct http_client {
     struct client_conn *conns, *kept;
     unsigned n_kept;
     bool closing;
-    uv_idle_t closer; /* never started; http_client_close() waits for it if there is no connection */
-    unsigned n_handles;
+    uv_idle_t closer; /* never started; it defers the callback of http_client_close() */
     void (*close_cb)(void *arg);
     void *close_arg;
 };
 
 /* ---- lifetimes ---- */
 
-static void handle_closed(struct http_client *hc)
-{
-    if (--hc->n_handles) return;
-    void (*cb)(void *) = hc->close_cb;
-    void *arg = hc->close_arg;
-    free(hc);
-    if (cb) cb(arg);
-}
-
-static void conn_handle_closed(struct client_conn *c)
-{
-    struct http_client *hc = c->client;
-    if (--c->n_handles) return;
-    DL_DELETE(hc->conns, c);
-    http_msg_release(&c->msg);
-    free(c);
-    handle_closed(hc);
-}
-
 static void on_channel_closed(struct channel *ch)
 {
-    conn_handle_closed(ch->data);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-    conn_handle_closed(h->data);
+    struct client_conn *c = ch->data;
+    http_msg_release(&c->msg);
+    free(c);
 }
 
 static void unkeep(struct client_conn *c)
@@ -81,8 +58,9 @@ static void conn_end(struct client_conn *c)
 {
     if (c->ch.is_closing) return;
     unkeep(c);
+    DL_DELETE(c->client->conns, c);
     channel_close(&c->ch);
-    uv_close((uv_handle_t *)&c->timer, on_timer_closed);
+    loop_handle_free(c->timer);
 }
 
 /* Tells the caller, who may free the call. */
@@ -100,21 +78,8 @@ static bool can_repeat(const struct http_call *call)
     return false;
 }
 
-static struct client_conn *conn_open(struct http_client *hc, const struct sockaddr_storage *addr,
-                                     const struct http_call *call, int *ret_err);
-static int conn_begin(struct client_conn *c, struct http_call *call, uint64_t deadline);
-
-/* Starts the call over a new connection. */
 static int call_over_new_conn(struct http_client *hc, const struct sockaddr_storage *addr, struct http_call *call,
-                              uint64_t deadline)
-{
-    int rv = 0;
-    struct client_conn *c = conn_open(hc, addr, call, &rv);
-    if (!c) return rv;
-    rv = conn_begin(c, call, deadline);
-    if (rv) conn_end(c);
-    return rv;
-}
+                              uint64_t deadline);
 
 /* If the server closed a kept connection just when it was used again, the call is repeated over a new one. */
 static void conn_failed(struct client_conn *c, int err)
@@ -155,7 +120,7 @@ static void conn_keep(struct client_conn *c)
     c->is_kept = true;
     DL_PREPEND2(hc->kept, c, kept_prev, kept_next);
     hc->n_kept++;
-    uv_timer_start(&c->timer, on_timer, LIMIT_HTTP_CLIENT_KEPT_MS, 0);
+    uv_timer_start(c->timer, on_timer, LIMIT_HTTP_CLIENT_KEPT_MS, 0);
 }
 
 /* The next call may expect a server of another name. */
@@ -179,7 +144,7 @@ static void conn_done(struct client_conn *c, bool all_used)
         m->body = (struct buf){ 0 };
     }
     c->call = NULL;
-    uv_timer_stop(&c->timer);
+    uv_timer_stop(c->timer);
     finish_call(call, 0);
     if (c->ch.is_closing) return;
     if (keep)
@@ -200,7 +165,7 @@ static void pass_data(struct client_conn *c)
     if (!call->on_data || !c->parser.headers_done || c->msg.status != 200) return;
     if (!c->is_streaming) {
         c->is_streaming = true;
-        uv_timer_stop(&c->timer);
+        uv_timer_stop(c->timer);
         call->on_data(call, STR(""));
     }
     struct str part = { buf_cstr(&c->msg.body), (uint32_t)c->msg.body.len };
@@ -337,24 +302,6 @@ static const struct channel_handlers handlers = {
     .on_closed = on_channel_closed,
 };
 
-static struct client_conn *conn_open(struct http_client *hc, const struct sockaddr_storage *addr,
-                                     const struct http_call *call, int *ret_err)
-{
-    struct client_conn *c = xcalloc(1, sizeof(*c));
-    uv_timer_init(hc->loop, &c->timer);
-    c->ch.data = c->timer.data = c;
-    c->ch.tls = call->tls;
-    c->ch.host = call->host;
-    c->n_handles = 2;
-    c->client = hc;
-    DL_APPEND(hc->conns, c);
-    hc->n_handles++;
-    *ret_err = channel_connect(&c->ch, hc->loop, addr, &handlers);
-    if (!*ret_err) return c;
-    conn_end(c);
-    return NULL;
-}
-
 /* Assigns the call to a connection, which is still connecting or was kept. */
 static int conn_begin(struct client_conn *c, struct http_call *call, uint64_t deadline)
 {
@@ -364,13 +311,27 @@ static int conn_begin(struct client_conn *c, struct http_call *call, uint64_t de
     c->got_bytes = false;
     http_parser_init(&c->parser, HTTP_RESPONSE, call->max_body_bytes ? call->max_body_bytes : LIMIT_HTTP_BODY_BYTES);
     begin_answer(c);
-    uv_timer_start(&c->timer, on_timer, deadline > now ? deadline - now : 0, 0);
+    uv_timer_start(c->timer, on_timer, deadline > now ? deadline - now : 0, 0);
     int rv = c->used_before ? send_request(c) : 0;
     if (rv)
         c->call = NULL;
     else
         call->impl = c;
     return rv;
+}
+
+static int call_over_new_conn(struct http_client *hc, const struct sockaddr_storage *addr, struct http_call *call,
+                              uint64_t deadline)
+{
+    struct client_conn *c = xcalloc(1, sizeof(*c));
+    c->timer = loop_timer_new(hc->loop, c);
+    c->ch = (struct channel){ .data = c, .tls = call->tls, .host = call->host };
+    c->client = hc;
+    DL_APPEND(hc->conns, c);
+    int err = channel_connect(&c->ch, hc->loop, addr, &handlers);
+    if (!err) err = conn_begin(c, call, deadline);
+    if (err) conn_end(c);
+    return err;
 }
 
 static struct client_conn *take_kept(struct http_client *hc, const struct sockaddr_storage *addr,
@@ -432,33 +393,31 @@ void http_client_cancel(struct http_call *call)
 
 static void on_closer_closed(uv_handle_t *h)
 {
-    handle_closed(h->data);
+    struct http_client *hc = h->data;
+    if (hc->close_cb) hc->close_cb(hc->close_arg);
+    free(hc);
 }
 
-int http_client_new(uv_loop_t *loop, struct http_client **ret)
+struct http_client *http_client_new(uv_loop_t *loop)
 {
     struct http_client *hc = xcalloc(1, sizeof(*hc));
     hc->loop = loop;
     uv_idle_init(loop, &hc->closer);
     hc->closer.data = hc;
-    hc->n_handles = 1;
-    *ret = hc;
-    return 0;
+    return hc;
 }
 
 void http_client_close(struct http_client *hc, void (*cb)(void *arg), void *arg)
 {
-    struct client_conn *c, *next;
     assert(!hc->closing);
     hc->closing = true;
     hc->close_cb = cb;
     hc->close_arg = arg;
-    DL_FOREACH_SAFE(hc->conns, c, next)
-    {
-        if (c->call)
-            http_client_cancel(c->call);
+    while (hc->conns) {
+        if (hc->conns->call)
+            http_client_cancel(hc->conns->call);
         else
-            conn_end(c);
+            conn_end(hc->conns);
     }
     uv_close((uv_handle_t *)&hc->closer, on_closer_closed);
 }

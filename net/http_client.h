@@ -15,7 +15,7 @@ struct http_call {
      * ERR_TIMEOUT, ERR_CLOSED (cancelled, or the connection was lost before the answer was complete), ERR_MALFORMED,
      * ERR_TOO_BIG (the answer), ERR_UNSUPPORTED (the server does not speak TLS), ERR_IO. */
     void (*cb)(struct http_call *c, int err);
-    const char *ip; /* an IPv4 or IPv6 literal */
+    const char *ip; /* an IPv4 or IPv6 literal; read only during http_client_call() */
     uint16_t port;
     const char *unix_path;   /* a socket to use in place of these; NULL: none */
     bool has_own_connection; /* it uses no kept connection, and leaves none */
@@ -42,7 +42,7 @@ struct http_call {
 };
 
 struct http_client;
-int http_client_new(uv_loop_t *loop, struct http_client **ret);
+struct http_client *http_client_new(uv_loop_t *loop);
 /* Starts the call. If it returns an error, cb is not called. ERR_INVALID: the address is not a literal, or the
  * request could not be told from two. */
 int http_client_call(struct http_client *hc, struct http_call *call);
@@ -50,7 +50,7 @@ int http_client_call(struct http_client *hc, struct http_call *call);
 void http_client_pause(struct http_call *call, bool paused);
 /* Calls cb with ERR_CLOSED before it returns. */
 void http_client_cancel(struct http_call *call);
-/* Cancels all calls. The client is freed before cb is called. */
+/* Cancels all calls before it returns, so their owners may then be freed. cb, which may be NULL, is called later. */
 void http_client_close(struct http_client *hc, void (*cb)(void *arg), void *arg);
 
 #endif

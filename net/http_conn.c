@@ -95,7 +95,6 @@ static void abandon_requests(struct http_conn *c)
         c->n_requests--;
         c->request_bytes -= r->body_bytes;
         c->charged_bytes -= r->charged;
-        if (c->dispatching == r) c->dispatching = NULL;
         if (r->state != REQUEST_ANSWERED && s->cfg.on_abandoned) s->cfg.on_abandoned(&r->pub, s->cfg.arg);
         server_request_free(s, r);
     }
@@ -150,7 +149,6 @@ static void dispatch(struct http_conn *c)
     r->is_head = str_eq(m->method, STR("HEAD"));
     r->pub = (struct http_request){
         .conn = c,
-        .id = r->pub.id,
         .method = m->method,
         .target = m->target,
         .path = m->path,
@@ -175,12 +173,7 @@ static void dispatch(struct http_conn *c)
     if (r->close_after) c->no_more_requests = true;
     DL_APPEND(c->requests, r);
     c->n_requests++;
-    c->dispatching = r;
     s->cfg.on_request(&r->pub, s->cfg.arg);
-    if (c->dispatching != r) return;
-    c->dispatching = NULL;
-    r->findable = true;
-    HASH_ADD(hh, s->by_id, pub.id, sizeof(r->pub.id), r);
 }
 
 static bool accepts_requests(const struct http_conn *c)

@@ -4,6 +4,7 @@
 #include "core/base/arena.h"
 #include "core/base/err.h"
 #include "core/base/text.h"
+#include "net/handles.h"
 #include "net/http_client.h"
 #include "net/http_parser.h"
 #include "net/url.h"
@@ -21,13 +22,13 @@ struct post {
     struct arena arena;
     struct str host; /* a name or a literal */
     uint16_t port;
-    uv_timer_t timer;        /* the time-out, or 0 ms for a URL that cannot be used */
+    uv_timer_t *timer;       /* the time-out, or 0 ms for a URL that cannot be used */
     int timer_err;           /* what it means */
     uv_getaddrinfo_t lookup; /* its list is freed with the post */
     struct addrinfo *addresses, *at;
     struct http_call call;
     char ip[INET6_ADDRSTRLEN];
-    bool looking_up, calling, ended, timer_closed;
+    bool looking_up, calling, ended;
 };
 
 struct http_poster {
@@ -35,9 +36,6 @@ struct http_poster {
     struct http_client *client;
     struct tls *tls;
     struct post *posts;
-    bool closing;
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 /* ---- the URL ---- */
@@ -88,36 +86,29 @@ static bool read_url(struct post *p)
 
 /* ---- the end ---- */
 
+/* A lookup in the pool may outlast the post's end, and even the poster. */
 static void free_if_over(struct post *p)
 {
-    struct http_poster *owner = p->poster;
-    if (!p->timer_closed || p->looking_up) return;
-    DL_DELETE(owner->posts, p);
-    if (p->addresses) uv_freeaddrinfo(p->addresses);
+    if (p->looking_up) return;
+    uv_freeaddrinfo(p->addresses);
     arena_release(&p->arena);
     free(p);
-    if (!owner->closing || owner->posts) return;
-    void (*cb)(void *) = owner->close_cb;
-    void *arg = owner->close_arg;
-    http_client_close(owner->client, cb, arg);
-    free(owner);
 }
 
-static void on_timer_closed(uv_handle_t *h)
+static void stop(struct post *p)
 {
-    struct post *p = h->data;
-    p->timer_closed = true;
-    free_if_over(p);
+    p->ended = true;
+    DL_DELETE(p->poster->posts, p);
+    if (p->calling) http_client_cancel(&p->call);
+    if (p->looking_up) (void)uv_cancel((uv_req_t *)&p->lookup);
+    loop_handle_free(p->timer);
 }
 
 static void end(struct post *p, int err, int status, struct str answer)
 {
-    if (p->ended) return;
-    p->ended = true;
-    if (p->calling) http_client_cancel(&p->call);
-    if (p->looking_up) (void)uv_cancel((uv_req_t *)&p->lookup);
-    uv_close((uv_handle_t *)&p->timer, on_timer_closed);
-    if (!p->poster->closing) p->wanted.cb(&p->wanted, err, status, answer);
+    stop(p);
+    p->wanted.cb(&p->wanted, err, status, answer);
+    free_if_over(p);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -206,7 +197,6 @@ static int look_up(struct post *p)
 
 void http_post(struct http_poster *owner, const struct http_post *wanted)
 {
-    assert(!owner->closing);
     struct post *p = xcalloc(1, sizeof(*p));
     p->poster = owner;
     p->wanted = *wanted;
@@ -218,12 +208,11 @@ void http_post(struct http_poster *owner, const struct http_post *wanted)
                                   .timeout_ms = wanted->timeout_ms,
                                   .max_body_bytes = wanted->max_answer_bytes };
     DL_APPEND(owner->posts, p);
-    uv_timer_init(owner->loop, &p->timer);
-    p->timer.data = p;
+    p->timer = loop_timer_new(owner->loop, p);
     int err = look_up(p);
     p->call.port = p->port;
     p->timer_err = err ? err : ERR_TIMEOUT;
-    uv_timer_start(&p->timer, on_timer, err ? 0 : wanted->timeout_ms, 0);
+    uv_timer_start(p->timer, on_timer, err ? 0 : wanted->timeout_ms, 0);
 }
 
 /* ---- start and end ---- */
@@ -233,20 +222,16 @@ struct http_poster *http_poster_new(uv_loop_t *loop, struct tls *tls)
     struct http_poster *owner = xcalloc(1, sizeof(*owner));
     owner->loop = loop;
     owner->tls = tls;
-    (void)http_client_new(loop, &owner->client);
+    owner->client = http_client_new(loop);
     return owner;
 }
 
-void http_poster_close(struct http_poster *owner, void (*cb)(void *arg), void *arg)
+void http_poster_close(struct http_poster *owner)
 {
-    owner->closing = true;
-    owner->close_cb = cb;
-    owner->close_arg = arg;
-    if (!owner->posts) {
-        http_client_close(owner->client, cb, arg);
-        free(owner);
-        return;
+    for (struct post *p; (p = owner->posts);) {
+        stop(p);
+        free_if_over(p);
     }
-    struct post *p;
-    DL_FOREACH(owner->posts, p) end(p, ERR_CLOSED, 0, (struct str){ 0 });
+    http_client_close(owner->client, NULL, NULL);
+    free(owner);
 }

@@ -29,7 +29,7 @@ struct http_post {
 /* tls: whom to trust for https:// URLs; must outlive the poster. NULL: they are invalid. */
 struct http_poster *http_poster_new(uv_loop_t *loop, struct tls *tls);
 void http_post(struct http_poster *p, const struct http_post *post);
-/* Drops all posts without calling their cb. The poster is freed before cb is called. */
-void http_poster_close(struct http_poster *p, void (*cb)(void *arg), void *arg);
+/* Drops all posts without calling their cb, and frees the poster. */
+void http_poster_close(struct http_poster *p);
 
 #endif

@@ -114,19 +114,14 @@ void server_undefer(struct http_server *s, struct http_conn *c)
 struct request *server_request_new(struct http_server *s)
 {
     struct request *r = s->spare;
-    if (r) {
-        LL_DELETE(s->spare, r);
-        s->n_spare--;
-    } else {
-        r = xcalloc(1, sizeof(*r));
-    }
-    r->pub.id = s->next_id++;
+    if (!r) return xcalloc(1, sizeof(*r));
+    LL_DELETE(s->spare, r);
+    s->n_spare--;
     return r;
 }
 
 void server_request_free(struct http_server *s, struct request *r)
 {
-    if (r->findable) HASH_DEL(s->by_id, r);
     buf_release(&r->more_headers);
     buf_release(&r->held);
     buf_release(&r->held_body);
@@ -140,13 +135,6 @@ void server_request_free(struct http_server *s, struct request *r)
     *r = (struct request){ .msg = msg };
     LL_PREPEND(s->spare, r);
     s->n_spare++;
-}
-
-struct http_request *http_find(struct http_server *s, uint64_t id)
-{
-    struct request *r;
-    HASH_FIND(hh, s->by_id, &id, sizeof(id), r);
-    return r ? &r->pub : NULL;
 }
 
 void server_count(struct http_server *s, int status, uint64_t start_ns)
@@ -190,7 +178,6 @@ int http_server_new(uv_loop_t *loop, const struct http_server_config *config, st
     s->loop = loop;
     s->cfg = *config;
     set_defaults(&s->cfg);
-    s->next_id = 1;
     s->timer_due = UINT64_MAX;
     s->date_sec = -1;
     uv_timer_init(loop, &s->timer);
@@ -236,7 +223,7 @@ void server_handle_closed(struct http_server *s)
         http_msg_release(&r->msg);
         free(r);
     }
-    assert(!s->by_id && !s->conns);
+    assert(!s->conns);
     void (*cb)(void *) = s->close_cb;
     void *arg = s->close_arg;
     free(s);

@@ -15,7 +15,6 @@
 #include "net/http_parser.h"
 #include "net/thrift_wire.h"
 
-#include <uthash.h>
 #include <utlist.h>
 
 enum { SPARE_REQUESTS = 64 };
@@ -43,10 +42,8 @@ struct request {
     struct http_request pub; /* must be first: handlers hold a pointer to it */
     struct http_msg msg;
     struct request *prev, *next; /* in http_conn.requests or http_server.spare */
-    UT_hash_handle hh;           /* by pub.id, once on_request has returned */
     uint64_t start_ns;
     enum request_state state;
-    bool findable;
     bool is_head;
     bool is_chunked;
     bool close_after;
@@ -65,10 +62,9 @@ struct http_conn {
     struct http_conn *wait_prev, *wait_next;         /* in http_server.waiting[wait] */
     struct http_conn *deferred_prev, *deferred_next; /* in http_server.later */
     struct http_parser parser;
-    struct thrift_wire *thrift;  /* NULL: it speaks HTTP */
-    struct request *current;     /* being read */
-    struct request *requests;    /* complete and not yet answered, in order of arrival */
-    struct request *dispatching; /* the one for which on_request is running */
+    struct thrift_wire *thrift; /* NULL: it speaks HTTP */
+    struct request *current;    /* being read */
+    struct request *requests;   /* complete and not yet answered, in order of arrival */
     uint32_t n_requests;
     struct buf unparsed;    /* received while the client had too many unanswered requests */
     struct buf out;         /* output that is collected during a pass of the loop or a write */
@@ -107,10 +103,8 @@ struct http_server {
     struct http_conn *waiting[WAIT_KINDS];
     struct http_conn *deferred;
     unsigned n_deferred;
-    struct request *by_id;
     struct request *spare; /* for reuse */
     uint32_t n_spare;
-    uint64_t next_id;
     uint64_t timer_due;  /* loop time, UINT64_MAX: stopped */
     bool timer_deferred; /* it was due, and waits until the loop has polled once more */
     struct stat_timer *stats[600];

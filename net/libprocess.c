@@ -1,3 +1,4 @@
+#include "net/handles.h"
 #include "net/libprocess_impl.h"
 
 #include "core/base/err.h"
@@ -188,7 +189,7 @@ static void on_pump(uv_idle_t *h)
 
 void lp_kick(struct libprocess *lp)
 {
-    if (!lp->closing) uv_idle_start(&lp->pump, on_pump);
+    if (!lp->closing) uv_idle_start(lp->pump, on_pump);
 }
 
 /* ---- start and end ---- */
@@ -243,9 +244,7 @@ int libprocess_new(const struct libprocess_config *c, struct libprocess **ret)
     lp->port = c->advertise_port ? c->advertise_port : http_server_port(lp->server);
     lp->next_serial = 1;
     make_stats(lp);
-    uv_idle_init(lp->loop, &lp->pump);
-    lp->pump.data = lp;
-    lp->n_handles = 2;
+    lp->pump = loop_idle_new(lp->loop, lp);
     *ret = lp;
     return 0;
 }
@@ -273,10 +272,9 @@ static void free_processes(struct libprocess *lp)
     free_dead(lp);
 }
 
-void lp_handle_closed(struct libprocess *lp)
+static void on_server_closed(void *libprocess)
 {
-    assert(lp->n_handles > 0);
-    if (--lp->n_handles) return;
+    struct libprocess *lp = libprocess;
     assert(lp->closing && !lp->peers && !lp->conns);
     free_processes(lp);
     lp_local_drop_all(lp);
@@ -286,26 +284,15 @@ void lp_handle_closed(struct libprocess *lp)
     if (cb) cb(arg);
 }
 
-static void on_server_closed(void *arg)
-{
-    lp_handle_closed(arg);
-}
-
-static void on_pump_closed(uv_handle_t *h)
-{
-    lp_handle_closed(h->data);
-}
-
 void libprocess_close(struct libprocess *lp, void (*cb)(void *arg), void *arg)
 {
     struct lp_peer *p, *next;
-    struct lp_conn *c, *next_c;
     assert(!lp->closing);
     lp->closing = true;
     lp->close_cb = cb;
     lp->close_arg = arg;
     HASH_ITER(hh, lp->peers, p, next) peer_end(p);
-    DL_FOREACH_SAFE(lp->conns, c, next_c) conn_end(c);
+    while (lp->conns) conn_end(lp->conns);
     http_server_close(lp->server, on_server_closed, lp);
-    uv_close((uv_handle_t *)&lp->pump, on_pump_closed);
+    loop_handle_free(lp->pump);
 }

@@ -55,15 +55,14 @@ struct lp_peer {
     UT_hash_handle hh;
 };
 
-/* One outgoing connection. It is freed when its channel and its timer have closed. */
+/* One outgoing connection. It is freed when its channel has closed. */
 struct lp_conn {
     struct channel ch;
-    uv_timer_t timer; /* limits the time to connect, and the time of a retired connection */
+    uv_timer_t *timer; /* limits the time to connect, and the time of a retired connection */
     struct libprocess *lp;
     struct lp_peer *peer; /* NULL: retired, see peer_reconnect() */
     struct lp_conn *prev, *next;
     bool connected;
-    unsigned n_handles;
 };
 
 /* A message or exit event between two of our own processes. */
@@ -82,7 +81,7 @@ struct libprocess {
     struct libprocess_config cfg;
     uv_loop_t *loop;
     struct http_server *server;
-    uv_idle_t pump;
+    uv_idle_t *pump;
     uint32_t ip; /* advertised, in network byte order */
     uint16_t port;
     struct lp_process *processes, *dead;
@@ -102,7 +101,6 @@ struct libprocess {
     void *on_http_arg;
     struct stat *sent, *received, *unknown, *dropped, *exits;
     bool closing;
-    unsigned n_handles;
     void (*close_cb)(void *arg);
     void *close_arg;
 };
@@ -112,8 +110,6 @@ struct libprocess {
 struct lp_process *lp_find(struct libprocess *lp, const char *id);
 /* Starts the pump. */
 void lp_kick(struct libprocess *lp);
-/* Must be called when a handle of libprocess has closed; the last call frees it. */
-void lp_handle_closed(struct libprocess *lp);
 void lp_count(struct stat *st);
 
 /* ---- libprocess_local.c ---- */

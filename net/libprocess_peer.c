@@ -1,3 +1,4 @@
+#include "net/handles.h"
 #include "net/libprocess_impl.h"
 
 #include "core/base/err.h"
@@ -11,31 +12,18 @@
 
 enum { KEEP_OUT_BYTES = 1 << 20 };
 
-static void handle_closed(struct lp_conn *c)
-{
-    struct libprocess *lp = c->lp;
-    if (--c->n_handles) return;
-    DL_DELETE(lp->conns, c);
-    free(c);
-    lp_handle_closed(lp);
-}
-
 static void on_channel_closed(struct channel *ch)
 {
-    handle_closed(ch->data);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-    handle_closed(h->data);
+    free(ch->data);
 }
 
 void conn_end(struct lp_conn *c)
 {
     if (c->ch.is_closing) return;
     c->peer = NULL;
+    DL_DELETE(c->lp->conns, c);
     channel_close(&c->ch);
-    uv_close((uv_handle_t *)&c->timer, on_timer_closed);
+    loop_handle_free(c->timer);
 }
 
 /* Gives up the connection and its peer. cause: for the log line. */
@@ -97,7 +85,7 @@ static void on_connected(struct channel *ch, int err)
 {
     struct lp_conn *c = ch->data;
     struct lp_peer *p = c->peer;
-    uv_timer_stop(&c->timer);
+    uv_timer_stop(c->timer);
     /* As in Mesos, every failed handshake leads to a downgrade, even one that failed over a certificate. */
     if (p && err && ch->is_encrypted && tls_allows_plain(ch->tls)) {
         conn_end(c);
@@ -125,19 +113,17 @@ static struct lp_conn *conn_open(struct lp_peer *p, struct tls *tls)
 {
     struct libprocess *lp = p->lp;
     struct lp_conn *c = xcalloc(1, sizeof(*c));
-    uv_timer_init(lp->loop, &c->timer);
-    c->ch.data = c->timer.data = c;
+    c->timer = loop_timer_new(lp->loop, c);
+    c->ch.data = c;
     c->ch.tls = tls;
-    c->n_handles = 2;
     c->lp = lp;
     c->peer = p;
     DL_APPEND(lp->conns, c);
-    lp->n_handles++;
     if (channel_connect(&c->ch, lp->loop, &p->addr, &handlers)) {
         conn_end(c);
         return NULL;
     }
-    uv_timer_start(&c->timer, on_timer, lp->cfg.connect_timeout_ms, 0);
+    uv_timer_start(c->timer, on_timer, lp->cfg.connect_timeout_ms, 0);
     return c;
 }
 
@@ -158,7 +144,7 @@ static void conn_retire(struct lp_conn *c)
         return;
     }
     channel_end(&c->ch);
-    uv_timer_start(&c->timer, on_timer, c->lp->cfg.connect_timeout_ms, 0);
+    uv_timer_start(c->timer, on_timer, c->lp->cfg.connect_timeout_ms, 0);
 }
 
 void libprocess_name_peer(struct libprocess *lp, const struct sockaddr_in *address, const char *host)

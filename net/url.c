@@ -62,6 +62,14 @@ void url_encode(struct str in, struct buf *out)
     }
 }
 
+struct str query_value(struct str query, const char *name, struct arena *a)
+{
+    struct buf value = { 0 };
+    struct str copy = query_param(query, name, &value) == 0 ? buf_take(&value, a) : (struct str){ 0 };
+    buf_release(&value);
+    return copy;
+}
+
 struct str basic_authorization(struct str user, struct str password, struct arena *a)
 {
     struct buf value = { 0 };

@@ -12,6 +12,8 @@ int url_decode(struct str in, struct buf *out, bool plus);
 void url_encode(struct str in, struct buf *out);
 /* Appends the decoded value of the first query parameter with that name to out. ERR_NOT_FOUND, ERR_MALFORMED. */
 int query_param(struct str query, const char *name, struct buf *out);
+/* That value in the arena; unset after an error. */
+struct str query_value(struct str query, const char *name, struct arena *a);
 
 /* The value of an Authorization header for HTTP Basic, in the arena. */
 struct str basic_authorization(struct str user, struct str password, struct arena *a);

@@ -13,7 +13,7 @@ MODULES = {
     "core": dict(may={"core"}, libs={"uthash", "yaml"}, pure=True),
     "net": dict(may={"core", "net"}, libs={"uv", "llhttp", "openssl", "uthash", "isa-l"}),
     "log": dict(may={"core", "log"}, libs={"uv", "lmdb", "protobuf-c", "openssl", "zlib", "uthash", "libdeflate", "isa-l"}),
-    "zk": dict(may={"core", "zk"}, libs={"uv", "zookeeper", "cjson"}),
+    "zk": dict(may={"core", "zk"}, libs={"uv", "zookeeper", "cjson", "uthash"}),
     "mesos": dict(may={"core", "net", "mesos"},
                   libs={"uv", "protobuf-c", "openssl", "cjson", "uthash", "archive", "curl", "isa-l"}),
     "admin": dict(may={"core", "net", "log", "zk", "mesos", "admin"},

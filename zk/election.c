@@ -2,6 +2,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/logline.h"
+#include "zk/follower.h"
 
 #include <assert.h>
 #include <cjson/cJSON.h>
@@ -21,10 +22,9 @@ enum role {
 /* Requests run one after the other: list the children, then read the one that matters. A change in between sets
  * `dirty`, and they run again. */
 struct zk_election {
+    struct zk_follower follower; /* first */
     struct zk_election_config cfg;
-    char *path, *host, *endpoint_name, *uuid;
-    struct zk_listener *listener;
-    uv_timer_t *retry;        /* allocated by itself, since closing it takes longer than freeing the election */
+    char *endpoint_name, *uuid;
     char *candidate, *member; /* names of our nodes; NULL: there is none */
     char *reading;            /* the advertisement that is being read */
     bool doubtful;            /* nobody answered whether our advertisement was created */
@@ -38,7 +38,7 @@ struct zk_election {
     struct zk_endpoint leader; /* host "": none */
 };
 
-static void look(struct zk_election *e);
+static void look(void *election);
 
 /* ---- the advertisement ---- */
 
@@ -112,19 +112,11 @@ int zk_service_read(struct str json, struct zk_endpoint *ret)
 
 /* ---- outcomes ---- */
 
-static void fail(struct zk_election *e, const char *why)
+static void on_failed(const char *why, void *election)
 {
-    if (e->role == FAILED) return;
+    struct zk_election *e = election;
     e->role = FAILED;
     e->cfg.on_failed(why, e->cfg.arg);
-}
-
-static void refuse(struct zk_election *e, const char *what)
-{
-    struct buf why = { 0 };
-    zk_refusal(e->cfg.session, what, e->path, &why);
-    fail(e, buf_cstr(&why));
-    buf_release(&why);
 }
 
 static bool is_elected(const struct zk_election *e)
@@ -148,25 +140,9 @@ static void tell_leader(struct zk_election *e, const struct zk_endpoint *now)
     if (!same) e->cfg.on_leader(now->host[0] ? &e->leader : NULL, e->cfg.arg);
 }
 
-static void on_retry(uv_timer_t *t)
-{
-    look(t->data);
-}
-
-/* True: the request failed, and the failure has been handled. */
-static bool troubled(struct zk_election *e, const struct zk_result *r, const char *what)
-{
-    if (!r->err) return false;
-    if (r->err == ERR_REFUSED)
-        refuse(e, what);
-    else if (zk_connected(e->cfg.session))
-        uv_timer_start(e->retry, on_retry, RETRY_MS, 0);
-    return true;
-}
-
 static void child_path(const struct zk_election *e, const char *name, struct buf *out)
 {
-    buf_addf(out, "%s/%s", e->path, name);
+    buf_addf(out, "%s/%s", e->follower.path, name);
 }
 
 /* ---- own nodes ---- */
@@ -182,7 +158,7 @@ static void on_candidate(const struct zk_result *r, void *arg)
 {
     struct zk_election *e = arg;
     e->creating_candidate = false;
-    if (troubled(e, r, "become a candidate"))
+    if (zk_follower_troubled(&e->follower, r->err, "become a candidate"))
         return; /* if the node was created all the same, look() finds it by its uuid */
     e->candidate = last_part(r->path);
     look(e);
@@ -193,7 +169,7 @@ static void on_advertised(const struct zk_result *r, void *arg)
     struct zk_election *e = arg;
     e->creating_member = false;
     e->doubtful = r->err == ERR_CLOSED;
-    if (troubled(e, r, "announce the leader")) return;
+    if (zk_follower_troubled(&e->follower, r->err, "announce the leader")) return;
     e->member = last_part(r->path);
     look(e);
 }
@@ -202,9 +178,9 @@ static void make_candidate(struct zk_election *e)
 {
     if (e->creating_candidate) return;
     struct buf p = { 0 };
-    buf_addf(&p, "%s/_c_%s-lock-", e->path, e->uuid);
-    e->creating_candidate = zk_create(e->cfg.session, buf_cstr(&p), str_c(e->host), ZK_EPHEMERAL_NODE | ZK_SEQUENTIAL,
-                                      on_candidate, e) == 0;
+    buf_addf(&p, "%s/_c_%s-lock-", e->follower.path, e->uuid);
+    e->creating_candidate = zk_create(e->cfg.session, buf_cstr(&p), str_c(e->cfg.self.host),
+                                      ZK_EPHEMERAL_NODE | ZK_SEQUENTIAL, on_candidate, e) == 0;
     buf_release(&p);
 }
 
@@ -212,12 +188,8 @@ static void make_member(struct zk_election *e)
 {
     if (e->creating_member) return;
     struct buf p = { 0 }, json = { 0 };
-    struct zk_endpoint self = { .port = e->cfg.port,
-                                .https_port = e->cfg.https_port,
-                                .thrift_port = e->cfg.thrift_port };
-    (void)snprintf(self.host, sizeof(self.host), "%s", e->host);
-    buf_addf(&p, "%s/member_", e->path);
-    zk_service_write(&json, &self, e->endpoint_name, ZK_AURORAS_READERS);
+    buf_addf(&p, "%s/member_", e->follower.path);
+    zk_service_write(&json, &e->cfg.self, e->endpoint_name, ZK_AURORAS_READERS);
     e->creating_member = zk_create(e->cfg.session, buf_cstr(&p), (struct str){ buf_cstr(&json), (uint32_t)json.len },
                                    ZK_EPHEMERAL_NODE | ZK_SEQUENTIAL, on_advertised, e) == 0;
     buf_release(&p);
@@ -237,7 +209,7 @@ static void make_pin(struct zk_election *e)
 {
     struct buf p = { 0 };
     child_path(e, e->pin, &p);
-    zk_create(e->cfg.session, buf_cstr(&p), str_c(e->host), ZK_EPHEMERAL_NODE, NULL, NULL);
+    zk_create(e->cfg.session, buf_cstr(&p), str_c(e->cfg.self.host), ZK_EPHEMERAL_NODE, NULL, NULL);
     buf_release(&p);
 }
 
@@ -272,7 +244,8 @@ static void on_member_data(const struct zk_result *r, void *arg)
         return;
     }
     e->ambiguous = r->err == 0 && zk_service_read(r->data, &leader);
-    if (e->ambiguous) logline(LOG_WARN, "leader-unreadable", "path=%s data=%s", e->path, log_value(r->data).text);
+    if (e->ambiguous)
+        logline(LOG_WARN, "leader-unreadable", "path=%s data=%s", e->follower.path, log_value(r->data).text);
     if (r->err == 0 && e->doubtful) settle_doubt(e, r->owner);
     tell_leader(e, &leader);
     done_looking(e);
@@ -364,18 +337,11 @@ static void look_at_line(struct zk_election *e, const struct zk_result *r)
     if (e->cfg.on_line) e->cfg.on_line(e->cfg.arg);
 }
 
-static void on_changed(void *arg)
-{
-    struct zk_election *e = arg;
-    e->dirty = true;
-    if (!e->busy) look(e);
-}
-
 static void on_path(const struct zk_result *r, void *arg)
 {
     struct zk_election *e = arg;
     e->busy = false;
-    if (!troubled(e, r, "create the path")) look(e);
+    if (!zk_follower_troubled(&e->follower, r->err, "create the path")) look(e);
 }
 
 /* The path is made only if it is missing: even the refusal to create an existing node waits for ZooKeeper's disk. */
@@ -383,10 +349,10 @@ static void on_children(const struct zk_result *r, void *arg)
 {
     struct zk_election *e = arg;
     if (r->err == ERR_NOT_FOUND) {
-        e->busy = zk_ensure_path(e->cfg.session, e->path, on_path, e) == 0;
+        e->busy = zk_ensure_path(e->cfg.session, e->follower.path, on_path, e) == 0;
     } else if (r->err) {
         e->busy = false;
-        troubled(e, r, "list the candidates");
+        zk_follower_troubled(&e->follower, r->err, "list the candidates");
     } else {
         look_at_candidates(e, r);
         look_at_line(e, r);
@@ -394,14 +360,15 @@ static void on_children(const struct zk_result *r, void *arg)
     }
 }
 
-static void look(struct zk_election *e)
+static void look(void *election)
 {
+    struct zk_election *e = election;
     if (e->role == FAILED || e->busy) {
         e->dirty = true;
         return;
     }
     e->dirty = false;
-    e->busy = zk_children_watch(e->cfg.session, e->path, on_changed, on_children, e) == 0;
+    e->busy = zk_children_watch(e->cfg.session, e->follower.path, look, on_children, e) == 0;
 }
 
 /* The server may still have the lost session's candidate. With another uuid the next one cannot be mistaken for it. */
@@ -420,40 +387,36 @@ static void renew_uuid(struct zk_election *e)
 static void on_session(enum zk_event ev, void *arg)
 {
     struct zk_election *e = arg;
-    if (ev == ZK_CONNECTED || ev == ZK_RECONNECTED) {
-        e->busy = false;
-        look(e);
-    } else if (ev == ZK_LOST) {
-        e->busy = e->creating_candidate = e->creating_member = e->doubtful = e->ambiguous = false;
-        free(e->candidate);
-        free(e->member);
-        e->candidate = e->member = NULL;
-        e->line = (struct zk_line){ .foreign = e->line.foreign };
-        buf_reset(&e->ahead);
-        tell_leader(e, &(struct zk_endpoint){ 0 });
-        renew_uuid(e);
-        if (is_elected(e)) defeat(e, "the ZooKeeper session was lost");
-    } else if (ev == ZK_AUTH_FAILED) {
-        fail(e, "ZooKeeper rejected the credentials");
-    }
+    if (ev == ZK_CONNECTED || ev == ZK_RECONNECTED) e->busy = false;
+    if (ev != ZK_LOST) return;
+
+    e->busy = e->creating_candidate = e->creating_member = e->doubtful = e->ambiguous = false;
+    free(e->candidate);
+    free(e->member);
+    e->candidate = e->member = NULL;
+    e->line = (struct zk_line){ .foreign = e->line.foreign };
+    buf_reset(&e->ahead);
+    tell_leader(e, &(struct zk_endpoint){ 0 });
+    renew_uuid(e);
+    if (is_elected(e)) defeat(e, "the ZooKeeper session was lost");
 }
 
 /* ---- life ---- */
 
 int zk_election_new(const struct zk_election_config *c, struct zk_election **ret)
 {
-    if (!c->path || c->path[0] != '/' || !c->path[1]) return ERR_INVALID;
+    if (!zk_path_is_valid(c->path)) return ERR_INVALID;
     struct zk_election *e = xcalloc(1, sizeof(*e));
     e->cfg = *c;
-    e->path = xstrdup(c->path);
-    e->host = xstrdup(c->host);
     e->endpoint_name = xstrdup(c->endpoint_name);
     e->uuid = xstrdup(c->uuid);
-    e->retry = xmalloc(sizeof(*e->retry));
-    uv_timer_init(zk_loop(c->session), e->retry);
-    e->retry->data = e;
-    e->listener = zk_listen(c->session, on_session, e);
-    if (zk_connected(c->session)) look(e);
+    e->follower = (struct zk_follower){ .session = c->session,
+                                        .retry_ms = RETRY_MS,
+                                        .on_event = on_session,
+                                        .resume = look,
+                                        .on_failed = on_failed,
+                                        .arg = e };
+    zk_follower_open(&e->follower, c->path);
     *ret = e;
     return 0;
 }
@@ -486,7 +449,7 @@ void zk_election_evict(struct zk_election *e)
 
     /* Our server may have shared a machine with the leader. A live one responds to a read without waiting for a
      * disk. */
-    zk_get(e->cfg.session, e->path, NULL, NULL);
+    zk_get(e->cfg.session, e->follower.path, NULL, NULL);
     zk_expect_response(e->cfg.session, EVICTION_RESPONSE_MS);
 
     for (size_t at = 0; at < e->ahead.len;) {
@@ -527,27 +490,18 @@ void zk_election_advertise(struct zk_election *e)
     look(e);
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-    free(h);
-}
-
 void zk_election_free(struct zk_election *e)
 {
     if (!e) return;
-    zk_forget(e->cfg.session, e);
-    zk_unlisten(e->listener);
     delete_node(e, e->candidate); /* first, since the next leader waits for it */
     delete_node(e, e->pin);
     delete_node(e, e->member);
-    uv_close((uv_handle_t *)e->retry, on_timer_closed);
+    zk_follower_close(&e->follower);
     free(e->candidate);
     free(e->member);
     free(e->reading);
     free(e->pin);
     buf_release(&e->ahead);
-    free(e->path);
-    free(e->host);
     free(e->endpoint_name);
     free(e->uuid);
     free(e);

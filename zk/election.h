@@ -19,10 +19,7 @@ struct zk_endpoint {
 struct zk_election_config {
     struct zk_session *session;
     const char *path; /* -serverset_path */
-    const char *host; /* advertised HTTP host */
-    uint16_t port;
-    uint16_t https_port;       /* 0: none */
-    uint16_t thrift_port;      /* 0: none */
+    struct zk_endpoint self;
     const char *endpoint_name; /* -serverset_endpoint_name: "http" */
     const char *uuid;          /* unique to this candidate; 36 characters; may be marked (zk/line.h) */
     void (*on_elected)(void *arg);

@@ -2,6 +2,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/logline.h"
+#include "zk/follower.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -16,19 +17,18 @@ struct slot {
 };
 
 struct zk_group {
+    struct zk_follower follower; /* first */
     struct zk_group_config cfg;
-    char *path, *data, *label;
+    char *data, *label;
     uint32_t data_len;
-    struct zk_listener *listener;
-    uv_timer_t *retry; /* allocated by itself, since closing it takes longer than freeing the group */
-    int32_t own;       /* our number; -1: not joined */
+    int32_t own; /* our number; -1: not joined */
     bool joining, listing, dirty;
     struct slot *slots;
     uint32_t n_slots, unread;
 };
 
 static void list(struct zk_group *g);
-static void begin(struct zk_group *g);
+static void begin(void *group);
 
 bool zk_member_name(struct str name, int32_t *ret_number, struct str *ret_label)
 {
@@ -63,32 +63,6 @@ static void free_slots(struct zk_group *g)
     g->n_slots = g->unread = 0;
 }
 
-static void on_retry(uv_timer_t *t)
-{
-    begin(t->data);
-}
-
-static void retry_later(struct zk_group *g)
-{
-    uv_timer_start(g->retry, on_retry, RETRY_MS, 0);
-}
-
-static void fail(struct zk_group *g, const char *why)
-{
-    void (*cb)(const char *, void *) = g->cfg.on_failed;
-    g->cfg.on_failed = NULL;
-    g->cfg.on_members = NULL;
-    if (cb) cb(why, g->cfg.arg);
-}
-
-static void refuse(struct zk_group *g, const char *what)
-{
-    struct buf why = { 0 };
-    zk_refusal(g->cfg.session, what, g->path, &why);
-    fail(g, buf_cstr(&why));
-    buf_release(&why);
-}
-
 /* ---- reading the members ---- */
 
 static int by_number(const void *a, const void *b)
@@ -108,7 +82,7 @@ static void report(struct zk_group *g)
         own = own || (g->slots[i].m.number == g->own && g->slots[i].m.owner == zk_session_id(g->cfg.session));
     }
     g->listing = false;
-    if (g->cfg.on_members) g->cfg.on_members(m, n, g->cfg.arg);
+    if (!g->follower.has_failed) g->cfg.on_members(m, n, g->cfg.arg);
     free(m);
     /* Somebody deleted our node, or it belonged to an earlier session. */
     if (g->own >= 0 && !own && !g->dirty) {
@@ -125,7 +99,7 @@ static void on_member_data(const struct zk_result *r, void *arg)
     struct zk_group *g = s->g;
     if (r->err == ERR_CLOSED) {
         g->listing = false;
-        if (zk_connected(g->cfg.session)) retry_later(g);
+        zk_follower_troubled(&g->follower, r->err, "read a member");
         return;
     }
     if (r->err == 0) {
@@ -150,7 +124,7 @@ static void read_members(struct zk_group *g)
     struct buf path = { 0 };
     for (uint32_t i = 0; i < g->n_slots; i++) {
         buf_reset(&path);
-        buf_addf(&path, "%s/%s", g->path, g->slots[i].name);
+        buf_addf(&path, "%s/%s", g->follower.path, g->slots[i].name);
         if (zk_get(g->cfg.session, buf_cstr(&path), on_member_data, &g->slots[i])) {
             g->listing = false;
             break;
@@ -164,10 +138,7 @@ static void on_list(const struct zk_result *r, void *arg)
     struct zk_group *g = arg;
     if (r->err) {
         g->listing = false;
-        if (r->err == ERR_REFUSED)
-            refuse(g, "list the group");
-        else if (zk_connected(g->cfg.session))
-            retry_later(g);
+        zk_follower_troubled(&g->follower, r->err, "list the group");
         return;
     }
     free_slots(g);
@@ -192,9 +163,9 @@ static void on_list(const struct zk_result *r, void *arg)
 
 static void list(struct zk_group *g)
 {
-    if (g->listing || !g->cfg.on_members) return;
+    if (g->listing || g->follower.has_failed) return;
     g->dirty = false;
-    g->listing = zk_children_watch(g->cfg.session, g->path, on_changed, on_list, g) == 0;
+    g->listing = zk_children_watch(g->cfg.session, g->follower.path, on_changed, on_list, g) == 0;
 }
 
 /* ---- joining ---- */
@@ -204,27 +175,21 @@ static void on_joined(const struct zk_result *r, void *arg)
     struct zk_group *g = arg;
     struct str label;
     g->joining = false;
-    if (r->err == ERR_REFUSED) {
-        refuse(g, "join the group");
-        return;
-    }
-    if (r->err) {
-        /* The node may have been created all the same. begin() looks for it before it creates another. */
-        if (zk_connected(g->cfg.session)) retry_later(g);
-        return;
-    }
+
+    /* The node may have been created in spite of an error. begin() looks for it before it creates another. */
+    if (zk_follower_troubled(&g->follower, r->err, "join the group")) return;
     const char *slash = strrchr(r->path.p, '/');
     assert(slash);
     if (!zk_member_name(str_c(slash + 1), &g->own, &label)) g->own = -1;
-    logline(LOG_INFO, "zookeeper-group", "path=%s joined=%d", g->path, g->own);
+    logline(LOG_INFO, "zookeeper-group", "path=%s joined=%d", g->follower.path, g->own);
     list(g);
 }
 
 static void join(struct zk_group *g)
 {
-    if (g->joining || g->own >= 0 || !g->cfg.on_members) return;
+    if (g->joining || g->own >= 0 || g->follower.has_failed) return;
     struct buf path = { 0 };
-    buf_addf(&path, "%s/%s%s", g->path, g->label ? g->label : "", g->label ? "_" : "");
+    buf_addf(&path, "%s/%s%s", g->follower.path, g->label ? g->label : "", g->label ? "_" : "");
     g->joining = zk_create(g->cfg.session, buf_cstr(&path), (struct str){ g->data, g->data_len },
                            ZK_EPHEMERAL_NODE | ZK_SEQUENTIAL, on_joined, g) == 0;
     buf_release(&path);
@@ -245,53 +210,43 @@ static bool find_own(struct zk_group *g)
 static void on_path(const struct zk_result *r, void *arg)
 {
     struct zk_group *g = arg;
-    if (r->err == ERR_REFUSED) {
-        refuse(g, "create the group's path");
-        return;
-    }
-    if (r->err) {
-        if (zk_connected(g->cfg.session)) retry_later(g);
-        return;
-    }
+    if (zk_follower_troubled(&g->follower, r->err, "create the group's path")) return;
     if (g->data && !find_own(g))
         join(g);
     else
         list(g);
 }
 
-static void begin(struct zk_group *g)
+static void begin(void *group)
 {
-    if (g->cfg.on_members) zk_ensure_path(g->cfg.session, g->path, on_path, g);
+    struct zk_group *g = group;
+    if (!g->follower.has_failed) zk_ensure_path(g->cfg.session, g->follower.path, on_path, g);
 }
 
 static void on_session(enum zk_event ev, void *arg)
 {
     struct zk_group *g = arg;
-    if (ev == ZK_LOST) {
-        g->own = -1;
-        g->joining = g->listing = false;
-    } else if (ev == ZK_CONNECTED || ev == ZK_RECONNECTED) {
-        begin(g);
-    } else if (ev == ZK_AUTH_FAILED) {
-        fail(g, "ZooKeeper rejected the credentials");
-    }
+    if (ev != ZK_LOST) return;
+    g->own = -1;
+    g->joining = g->listing = false;
 }
 
 int zk_group_new(const struct zk_group_config *c, struct zk_group **ret)
 {
-    if (!c->path || c->path[0] != '/' || !c->path[1]) return ERR_INVALID;
+    if (!zk_path_is_valid(c->path)) return ERR_INVALID;
     struct zk_group *g = xcalloc(1, sizeof(*g));
     g->cfg = *c;
-    g->path = xstrdup(c->path);
     g->data = c->join_data.p ? xstrndup(c->join_data.p, c->join_data.n) : NULL;
     g->data_len = c->join_data.n;
     g->label = c->join_label ? xstrdup(c->join_label) : NULL;
     g->own = -1;
-    g->retry = xmalloc(sizeof(*g->retry));
-    uv_timer_init(zk_loop(c->session), g->retry);
-    g->retry->data = g;
-    g->listener = zk_listen(c->session, on_session, g);
-    if (zk_connected(c->session)) begin(g);
+    g->follower = (struct zk_follower){ .session = c->session,
+                                        .retry_ms = RETRY_MS,
+                                        .on_event = on_session,
+                                        .resume = begin,
+                                        .on_failed = c->on_failed,
+                                        .arg = c->arg };
+    zk_follower_open(&g->follower, c->path);
     *ret = g;
     return 0;
 }
@@ -305,25 +260,17 @@ void zk_group_join(struct zk_group *g, struct str data)
     if (zk_connected(g->cfg.session)) begin(g);
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-    free(h);
-}
-
 void zk_group_free(struct zk_group *g)
 {
     if (!g) return;
     free_slots(g);
-    zk_forget(g->cfg.session, g);
-    zk_unlisten(g->listener);
     if (g->own >= 0) {
         struct buf path = { 0 };
-        buf_addf(&path, "%s/%s%s%010d", g->path, g->label ? g->label : "", g->label ? "_" : "", g->own);
+        buf_addf(&path, "%s/%s%s%010d", g->follower.path, g->label ? g->label : "", g->label ? "_" : "", g->own);
         zk_delete(g->cfg.session, buf_cstr(&path), NULL, NULL);
         buf_release(&path);
     }
-    uv_close((uv_handle_t *)g->retry, on_timer_closed);
-    free(g->path);
+    zk_follower_close(&g->follower);
     free(g->data);
     free(g->label);
     free(g);

@@ -1,6 +1,7 @@
 #include "zk/session_internal.h"
 
 #include <stdlib.h>
+#include <utlist.h>
 
 enum { REQUESTS_MAX = 10000 }; /* under way at once */
 
@@ -61,10 +62,9 @@ static struct zk_request *request_begin(struct zk_session *z, const char *path, 
 {
     if (!zk_connected(z) || z->requests.n >= REQUESTS_MAX) return NULL;
     struct zk_request *r = xcalloc(1, sizeof(*r));
-    *r = (struct zk_request){ .next = z->requests.first, .z = z, .cb = cb, .arg = arg, .sent_ms = uv_now(z->loop) };
+    *r = (struct zk_request){ .z = z, .cb = cb, .arg = arg, .sent_ms = uv_now(z->loop) };
     add_full_path(&r->path, z, path);
-    if (r->next) r->next->prev = r;
-    z->requests.first = r;
+    DL_PREPEND(z->requests.first, r);
     z->requests.n++;
     zk_enter_client(z);
     return r;
@@ -73,11 +73,7 @@ static struct zk_request *request_begin(struct zk_session *z, const char *path, 
 static void request_free(struct zk_request *r)
 {
     if (r->z) {
-        if (r->prev)
-            r->prev->next = r->next;
-        else
-            r->z->requests.first = r->next;
-        if (r->next) r->next->prev = r->prev;
+        DL_DELETE(r->z->requests.first, r);
         r->z->requests.n--;
     }
     buf_release(&r->path);
@@ -86,20 +82,15 @@ static void request_free(struct zk_request *r)
 
 static void watch_free(struct zk_session *z, struct zk_watch *w)
 {
-    if (w->prev)
-        w->prev->next = w->next;
-    else
-        z->requests.watches = w->next;
-    if (w->next) w->next->prev = w->prev;
+    DL_DELETE(z->requests.watches, w);
     free(w);
 }
 
 static struct zk_watch *watch_new(struct zk_session *z, void (*changed)(void *arg), void *arg)
 {
     struct zk_watch *w = xcalloc(1, sizeof(*w));
-    *w = (struct zk_watch){ .next = z->requests.watches, .changed = changed, .arg = arg };
-    if (w->next) w->next->prev = w;
-    z->requests.watches = w;
+    *w = (struct zk_watch){ .changed = changed, .arg = arg };
+    DL_PREPEND(z->requests.watches, w);
     return w;
 }
 
@@ -204,20 +195,14 @@ static void on_watch(zhandle_t *zh, int type, int state, const char *path, void 
 
 void zk_free_watches(struct zk_session *z)
 {
-    for (struct zk_watch *w = z->requests.watches, *next; w; w = next) {
-        next = w->next;
-        free(w);
-    }
-    z->requests.watches = NULL;
+    while (z->requests.watches) watch_free(z, z->requests.watches);
 }
 
 void zk_abandon_requests(struct zk_session *z)
 {
-    for (struct zk_request *r = z->requests.first, *next; r; r = next) {
-        next = r->next;
+    for (struct zk_request *r = z->requests.first; r; r = r->next) {
         r->z = NULL;
         r->cb = NULL;
-        r->prev = r->next = NULL;
     }
     z->requests.first = NULL;
     for (struct zk_watch *w = z->requests.watches; w; w = w->next) w->changed = NULL;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include <utlist.h>
 
 enum {
     RETRY_MS = 100,     /* after a call of the client that failed */
@@ -67,10 +68,9 @@ static void tell(struct zk_session *z, enum zk_event ev)
 
 struct zk_listener *zk_listen(struct zk_session *z, void (*fn)(enum zk_event ev, void *arg), void *arg)
 {
-    struct zk_listener *l = xcalloc(1, sizeof(*l)), **end = &z->listeners;
+    struct zk_listener *l = xcalloc(1, sizeof(*l));
     *l = (struct zk_listener){ .z = z, .fn = fn, .arg = arg };
-    while (*end) end = &(*end)->next;
-    *end = l;
+    LL_APPEND(z->listeners, l);
     return l;
 }
 
@@ -469,25 +469,18 @@ int zk_session_new(const struct zk_session_config *c, struct zk_session **ret)
     return 0;
 }
 
-static void free_session(struct zk_session *z)
-{
-    for (struct zk_listener *l = z->listeners, *next; l; l = next) {
-        next = l->next;
-        free(l);
-    }
-    zk_free_watches(z);
-    free(z->chroot);
-    free(z->digest);
-    free(z);
-}
-
 static void on_handle_closed(uv_handle_t *h)
 {
     struct zk_session *z = h->data;
     if (--z->open_handles) return;
     void (*cb)(void *) = z->close_cb;
     void *arg = z->close_arg;
-    free_session(z);
+    for (struct zk_listener *l = z->listeners; l; l = l->next) l->fn = NULL;
+    sweep_listeners(z);
+    zk_free_watches(z);
+    free(z->chroot);
+    free(z->digest);
+    free(z);
     if (cb) cb(arg);
 }
 
@@ -544,7 +537,6 @@ static void on_deferred_close(uv_timer_t *t)
     z->close_work.data = z;
     int rc = uv_queue_work(z->loop, &z->close_work, close_in_pool, after_close);
     assert(rc == 0);
-    (void)rc;
 }
 
 void zk_session_close(struct zk_session *z, void (*cb)(void *arg), void *arg)

@@ -415,15 +415,12 @@ static int open_standby(struct app *a, struct buf *err_text)
 static void on_signal(uv_signal_t *s, int number)
 {
     struct app *a = s->data;
+    if (number == SIGHUP) {
+        if (a->phase != PHASE_STOPPING) reload_files(a);
+        return;
+    }
     if (++a->signals > 1) _exit(128 + number);
     app_stop(a, 0, number == SIGINT ? "SIGINT" : "SIGTERM");
-}
-
-static void on_hangup(uv_signal_t *s, int number)
-{
-    (void)number;
-    struct app *a = s->data;
-    if (a->phase != PHASE_STOPPING) reload_files(a);
 }
 
 /* Standbys count, too, so that a new leader has a past. */
@@ -483,13 +480,12 @@ static void open_handles(struct app *a)
         uv_timer_init(a->loop, &a->timers[i]);
         a->timers[i].data = a;
     }
-    uv_signal_init(a->loop, &a->sigint);
-    uv_signal_init(a->loop, &a->sigterm);
-    uv_signal_init(a->loop, &a->sighup);
-    a->sigint.data = a->sigterm.data = a->sighup.data = a;
-    uv_signal_start(&a->sigint, on_signal, SIGINT);
-    uv_signal_start(&a->sigterm, on_signal, SIGTERM);
-    uv_signal_start(&a->sighup, on_hangup, SIGHUP);
+    static const int numbers[APP_SIGNALS] = { SIGINT, SIGTERM, SIGHUP };
+    for (int i = 0; i < APP_SIGNALS; i++) {
+        uv_signal_init(a->loop, &a->signal_handles[i]);
+        a->signal_handles[i].data = a;
+        uv_signal_start(&a->signal_handles[i], on_signal, numbers[i]);
+    }
 }
 
 /* After everything that blocks during the start, which is not the loop's lag. */
@@ -595,47 +591,16 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
 static void end_at_once(uv_timer_t *t)
 {
     struct app *a = t->data;
-    logline(LOG_ERROR, "stop-timeout", "parts=%u", a->closing);
+    logline(LOG_ERROR, "stop-timeout", "after_ms=%d", STOP_TIMEOUT_MS);
     logsink_close();
     _exit(a->exit_status ? a->exit_status : 1);
 }
 
-/* TIMER_STOP is closed last, in app_free(): work in the pool (a host name that does not resolve) may still keep the
- * loop running. */
-static void close_handles(struct app *a)
-{
-    uv_unref((uv_handle_t *)&a->timers[TIMER_STOP]);
-    for (int i = 0; i < TIMER_COUNT; i++)
-        if (i != TIMER_STOP) uv_close((uv_handle_t *)&a->timers[i], NULL);
-    uv_close((uv_handle_t *)&a->sigint, NULL);
-    uv_close((uv_handle_t *)&a->sigterm, NULL);
-    uv_close((uv_handle_t *)&a->sighup, NULL);
-    steps_close(a);
-    looplag_stop(&a->lag);
-}
-
-static void part_closed(void *arg)
-{
-    struct app *a = arg;
-    assert(a->closing > 0);
-    if (--a->closing == 0) close_handles(a);
-}
-
 /* libprocess carries the last messages of the driver and of the log, so it is closed after them. */
-static void release_libprocess(struct app *a)
-{
-    if (--a->libprocess_users > 0) return;
-    if (a->lp)
-        libprocess_close(a->lp, part_closed, a);
-    else
-        part_closed(a);
-}
-
-static void on_driver_closed(void *arg)
+static void release_libprocess(void *arg)
 {
     struct app *a = arg;
-    a->driver = NULL;
-    release_libprocess(a);
+    if (--a->libprocess_users == 0 && a->lp) libprocess_close(a->lp, NULL, NULL);
 }
 
 /* Nothing can be written any more: others may lead, and the log can be closed. */
@@ -643,15 +608,9 @@ static void on_group_left(void *arg)
 {
     struct app *a = arg;
     a->peers = NULL;
+    a->lead = NULL;
     release_libprocess(a);
-    if (a->log)
-        log_close(a->log, part_closed, a);
-    else
-        part_closed(a);
-    if (a->standby)
-        standby_close(a->standby, part_closed, a);
-    else
-        part_closed(a);
+    if (a->log) log_close(a->log, NULL, NULL);
 }
 
 static void on_stream_closed(void *arg)
@@ -659,7 +618,7 @@ static void on_stream_closed(void *arg)
     struct app *a = arg;
     a->stream = NULL;
     if (a->standby)
-        standby_leave(a->standby, on_group_left, a);
+        standby_close(a->standby, on_group_left, a);
     else
         on_group_left(a);
 }
@@ -668,39 +627,41 @@ static void close_parts(uv_timer_t *t)
 {
     struct app *a = t->data;
     uv_timer_start(t, end_at_once, STOP_TIMEOUT_MS, 0);
-    /* libprocess, log, leadership, the poster, and one for this function. Others only keep the loop running. */
-    a->closing =
-        5 + (a->http != NULL) + (a->thrift != NULL) + (a->https != NULL) + (a->master != NULL) + (a->snapshots != NULL);
+
+    /* The loop ends when all parts have closed, and the pool is idle. Until then the timeout and the signals work. */
+    uv_unref((uv_handle_t *)t);
+    for (int i = 0; i < APP_SIGNALS; i++) uv_unref((uv_handle_t *)&a->signal_handles[i]);
+    looplag_stop(&a->lag);
+
     a->libprocess_users = 2;
     if (a->trial_advice) trial_advice_close(a->trial_advice);
     a->trial_advice = NULL;
     usage_history_stop(a->usage_history);
     usage_exchange_close(a->usage_exchange);
-    if (a->http) http_server_close(a->http, part_closed, a);
-    if (a->thrift) http_server_close(a->thrift, part_closed, a);
-    if (a->https) http_server_close(a->https, part_closed, a);
+    if (a->http) http_server_close(a->http, NULL, NULL);
+    if (a->thrift) http_server_close(a->thrift, NULL, NULL);
+    if (a->https) http_server_close(a->https, NULL, NULL);
     if (a->streams) ports_close_site(a);
     dns_port_close(a->dns);
     census_close(a->census);
-    earlier_framework_close(a->earlier_framework);
     certificate_watch_close(a->certificate_watch);
     issuer_stop(a->issuer);
-    http_poster_close(a->poster, part_closed, a);
+    http_poster_close(a->poster);
     if (a->webhook) webhook_close(a->webhook);
     notifier_close(a->notifier);
     if (a->recovery) recovery_stop(a->recovery);
-    if (a->snapshots) snapshots_close(a->snapshots, part_closed, a);
+    if (a->snapshots) snapshots_close(a->snapshots);
     slastats_close(a->slastats);
-    if (a->master) master_close(a->master, part_closed, a); /* before the session that it may use */
+    if (a->master) master_close(a->master); /* before the session that it may use */
     if (a->driver)
-        driver_close(a->driver, on_driver_closed, a);
+        driver_close(a->driver, release_libprocess, a);
     else
-        on_driver_closed(a);
+        release_libprocess(a);
+    a->driver = NULL;
     if (a->stream)
         stream_close(a->stream, on_stream_closed, a);
     else
         on_stream_closed(a);
-    part_closed(a);
 }
 
 void app_stop(struct app *a, int exit_status, const char *why)
@@ -719,10 +680,14 @@ void app_stop(struct app *a, int exit_status, const char *why)
 
 void app_free(struct app *a)
 {
-    uv_close((uv_handle_t *)&a->timers[TIMER_STOP], NULL);
+    for (int i = 0; i < TIMER_COUNT; i++) uv_close((uv_handle_t *)&a->timers[i], NULL);
+    for (int i = 0; i < APP_SIGNALS; i++) uv_close((uv_handle_t *)&a->signal_handles[i], NULL);
+    steps_close(a);
     uv_run(a->loop, UV_RUN_DEFAULT);
     if (a->pipeline) pipeline_free(a->pipeline);
     recovery_free(a->recovery);
+    if (a->standby) standby_free(a->standby);
+    earlier_framework_free(a->earlier_framework);
     issuer_free(a->issuer);
     proxies_release(&a->trusted_edges);
     problem_watch_free(a->problem_watch);

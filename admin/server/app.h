@@ -62,6 +62,8 @@ enum app_timer {
     TIMER_COUNT
 };
 
+enum { APP_SIGNALS = 3 };
+
 struct app {
     uv_loop_t *loop;
     const struct flags *flags;
@@ -89,8 +91,6 @@ struct app {
     struct streams *streams;
     struct agents *agents;
     struct agent_survey *survey;
-    struct sandbox *sandbox;
-    struct job_usages *job_usages;
     struct usage_history *usage_history;   /* from PHASE_LEADING on */
     struct usage_exchange *usage_exchange; /* NULL: the only replica */
     struct execs *execs;
@@ -125,15 +125,14 @@ struct app {
     enum phase phase;
     struct stat *phase_stats[PHASES]; /* phases of the same Aurora state share one */
     uv_timer_t timers[TIMER_COUNT];
-    uv_signal_t sigint, sigterm, sighup;
+    uv_signal_t signal_handles[APP_SIGNALS];
     unsigned signals; /* received */
     unsigned ticks;
     bool is_sampling;     /* the tick of the metrics has more batches */
     uint64_t sampling_ns; /* spent on that tick so far */
     int64_t changed_ms;   /* when an entry of the log was last applied, before this process led */
     int exit_status;
-    unsigned closing;          /* parts that are still closing */
-    unsigned libprocess_users; /* of them, those that need libprocess */
+    unsigned libprocess_users; /* parts that need it until they have closed */
 
     /* steps.c */
     uint64_t elected_ns;       /* uv_hrtime() of the election */

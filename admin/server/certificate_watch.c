@@ -3,6 +3,7 @@
 #include "admin/api/agents/survey.h"
 #include "admin/server/app.h"
 #include "core/tasks/downloads.h"
+#include "net/handles.h"
 #include "net/tls_probe.h"
 #include "net/url.h"
 
@@ -39,7 +40,7 @@ struct round {
 
 struct certificate_watch {
     struct app *app;
-    uv_timer_t timer;
+    uv_timer_t *timer;
     struct round task_files, peers;
 };
 
@@ -160,7 +161,7 @@ void certificate_watch_refresh(struct certificate_watch *w)
     if (!w) return;
     report(w);
     w->task_files.pause_ms = w->peers.pause_ms = 0;
-    uv_timer_start(&w->timer, on_tick, 0, 0);
+    uv_timer_start(w->timer, on_tick, 0, 0);
 }
 
 struct certificate_watch *certificate_watch_new(struct app *a)
@@ -179,17 +180,9 @@ struct certificate_watch *certificate_watch_new(struct app *a)
     }
 
     a->certificates.stats = a->stats;
-    uv_timer_init(a->loop, &w->timer);
-    w->timer.data = w;
+    w->timer = loop_timer_new(a->loop, w);
     certificate_watch_refresh(w);
     return w;
-}
-
-static void on_closed(uv_handle_t *h)
-{
-    struct certificate_watch *w = h->data;
-    tls_free(w->task_files.tls);
-    free(w);
 }
 
 void certificate_watch_close(struct certificate_watch *w)
@@ -197,5 +190,7 @@ void certificate_watch_close(struct certificate_watch *w)
     if (!w) return;
     tls_probe_free(w->task_files.probe);
     tls_probe_free(w->peers.probe);
-    uv_close((uv_handle_t *)&w->timer, on_closed);
+    tls_free(w->task_files.tls);
+    loop_handle_free(w->timer);
+    free(w);
 }

@@ -7,6 +7,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "net/handles.h"
 
 #include <stdlib.h>
 
@@ -18,7 +19,7 @@ struct dns_port {
     struct dns_zone *zone;
     struct responder *responder;
     struct dns_server *server;
-    uv_timer_t timer;
+    uv_timer_t *timer;
     struct freshness freshness;
     struct stat *answering; /* 1 or 0 */
 };
@@ -99,9 +100,8 @@ int dns_port_open(struct app *a, struct buf *err_text)
     d->answering = stats_int(a->stats, "dns_answering");
     d->hosts = dns_hosts_new(a->loop, a->stats);
     d->zone = dns_zone_new(a->sched, d->hosts, a->settings->hostname);
-    d->timer.data = d;
-    (void)uv_timer_init(a->loop, &d->timer);
-    (void)uv_timer_start(&d->timer, on_tick, TICK_MS, TICK_MS);
+    d->timer = loop_timer_new(a->loop, d);
+    (void)uv_timer_start(d->timer, on_tick, TICK_MS, TICK_MS);
 
     struct responder_config c = { .domain = flag_text(a->flags, FLAG_dns_domain),
                                   .zone = d->zone,
@@ -118,11 +118,6 @@ uint16_t dns_port_number(const struct dns_port *d)
     return dns_server_port(d->server);
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-    free(h->data);
-}
-
 void dns_port_close(struct dns_port *d)
 {
     if (!d) return;
@@ -130,5 +125,6 @@ void dns_port_close(struct dns_port *d)
     responder_free(d->responder);
     dns_zone_free(d->zone);
     dns_hosts_close(d->hosts);
-    uv_close((uv_handle_t *)&d->timer, on_timer_closed);
+    loop_handle_free(d->timer);
+    free(d);
 }

@@ -22,24 +22,18 @@ struct earlier_framework {
     struct str name;
     struct finding found;
     unsigned pause_ticks, ticks_left;
-    unsigned references; /* the client, and the work in the pool */
-    bool is_asking, is_closing;
+    bool is_asking;
 
     /* The question in progress. The last three belong to the pool while that reads the response. */
-    struct http_client *client;
     struct http_call call;
-    struct arena address;
     uv_work_t work;
     struct buf own_id, response;
     struct finding next;
 };
 
-static void drop_reference(void *earlier_framework)
+void earlier_framework_free(struct earlier_framework *e)
 {
-    struct earlier_framework *e = earlier_framework;
-    assert(e->references > 0);
-    if (--e->references) return;
-    arena_release(&e->address);
+    if (!e) return;
     buf_release(&e->own_id);
     buf_release(&e->response);
     buf_release(&e->found.id);
@@ -79,7 +73,6 @@ static void end_question(struct earlier_framework *e)
     if (e->pause_ticks > LAST_PAUSE_TICKS) e->pause_ticks = LAST_PAUSE_TICKS;
     e->ticks_left = e->pause_ticks;
     buf_release(&e->response);
-    arena_release(&e->address);
 }
 
 static void after_reading(uv_work_t *work, int status)
@@ -90,13 +83,11 @@ static void after_reading(uv_work_t *work, int status)
     e->found = e->next;
     e->next = previous;
     end_question(e);
-    drop_reference(e);
 }
 
 static void on_response(struct http_call *call, int err)
 {
     struct earlier_framework *e = call->data;
-    if (e->is_closing) return;
 
     /* Without a response, the last finding stands. */
     if (err || call->status != 200) {
@@ -104,7 +95,6 @@ static void on_response(struct http_call *call, int err)
         return;
     }
 
-    e->references++;
     e->work.data = e;
     int rv = uv_queue_work(e->loop, &e->work, read_in_pool, after_reading);
     assert(rv == 0);
@@ -119,12 +109,10 @@ void earlier_framework_tick(struct earlier_framework *e, struct str own_id)
     buf_addf(&e->own_id, "%.*s", STR_ARG(own_id));
     e->call = (struct http_call){ .data = e,
                                   .cb = on_response,
-                                  .method = "GET",
                                   .target = "/master/state-summary",
                                   .take_body = &e->response,
                                   .max_body_bytes = LIMIT_AGENT_LIST_BYTES };
-    if (!agents_address_master(e->master, &e->call, &e->address) || http_client_call(e->client, &e->call) != 0)
-        end_question(e);
+    if (agents_call_master(e->master, &e->call) != 0) end_question(e);
 }
 
 struct str earlier_framework_problem(const struct earlier_framework *e, struct arena *a)
@@ -141,15 +129,6 @@ struct str earlier_framework_problem(const struct earlier_framework *e, struct a
 struct earlier_framework *earlier_framework_new(uv_loop_t *loop, const struct agents *master, struct str name)
 {
     struct earlier_framework *e = xcalloc(1, sizeof(*e));
-    *e = (struct earlier_framework){ .loop = loop, .master = master, .name = name, .references = 1 };
-    int err = http_client_new(loop, &e->client);
-    assert(err == 0);
+    *e = (struct earlier_framework){ .loop = loop, .master = master, .name = name };
     return e;
-}
-
-void earlier_framework_close(struct earlier_framework *e)
-{
-    if (!e) return;
-    e->is_closing = true;
-    http_client_close(e->client, drop_reference, e);
 }

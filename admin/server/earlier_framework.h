@@ -7,10 +7,10 @@
 
 struct earlier_framework;
 
-/* `master` gives the master's address. It and `name`, that of our framework, are borrowed until the close. */
+/* `master` makes the calls. It and `name`, that of our framework, are borrowed. */
 struct earlier_framework *earlier_framework_new(uv_loop_t *loop, const struct agents *master, struct str name);
-/* It frees itself later. NULL is allowed. */
-void earlier_framework_close(struct earlier_framework *e);
+/* After the loop has ended. NULL is allowed. */
+void earlier_framework_free(struct earlier_framework *e);
 
 /* A leader calls it every second while it is registered. */
 void earlier_framework_tick(struct earlier_framework *e, struct str own_id);

@@ -63,17 +63,10 @@ void notifications_open(struct app *a)
 
 static void on_tested(struct api_notification_tests *results, void *call)
 {
-    if (!results) {
+    if (results)
+        rpc_call_succeed(call, (struct api_result){ .notification_tests = results });
+    else
         rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "The scheduler is shutting down");
-        return;
-    }
-
-    struct arena arena = { 0 };
-    struct api_result result = { .notification_tests = results };
-    struct api_response *response = rpc_call_response(call, &arena);
-    response->result = &result;
-    rpc_call_answer(call, response);
-    arena_release(&arena);
 }
 
 void notifications_test(struct app *a, struct rpc_call *call)

@@ -4,6 +4,7 @@
 #include "admin/server/offsite/layout.h"
 #include "admin/server/offsite/tasks.h"
 #include "core/base/err.h"
+#include "net/handles.h"
 
 #include <stdlib.h>
 #include <utlist.h>
@@ -17,7 +18,7 @@ struct offsite_runner {
     uv_thread_t thread;
     atomic_bool has_result;
     uv_async_t wake;
-    uv_timer_t tick;
+    uv_timer_t *tick;
     struct offsite_runner *next;
 };
 
@@ -88,18 +89,12 @@ static void serve_thread(struct offsite_runner *r)
 
 /* ---------------- the life of a runner ---------------- */
 
-static void free_runner(uv_handle_t *tick)
+static void free_runner(uv_handle_t *wake)
 {
-    struct offsite_runner *r = tick->data;
+    struct offsite_runner *r = wake->data;
     handover_release(&r->run.handover);
     arena_release(&r->run.arena);
     free(r);
-}
-
-static void close_tick(uv_handle_t *wake)
-{
-    struct offsite_runner *r = wake->data;
-    uv_close((uv_handle_t *)&r->tick, free_runner);
 }
 
 static void advance(struct offsite_runner *r)
@@ -114,8 +109,8 @@ static void advance(struct offsite_runner *r)
     if (r->state != RUNNER_DONE || (!steps_run(a) && a->phase != PHASE_STOPPING)) return;
 
     LL_DELETE(a->offsite_runners, r);
-    uv_timer_stop(&r->tick);
-    uv_close((uv_handle_t *)&r->wake, close_tick);
+    loop_handle_free(r->tick);
+    uv_close((uv_handle_t *)&r->wake, free_runner);
     if (r->run.has_traits) offsite_set_traits(a->sched, r->run.traits);
     if (steps_run(a))
         pipeline_step(a->pipeline, &(struct sched_event){ .type = EV_OFFSITE, .offsite = &r->run.result });
@@ -146,10 +141,10 @@ static void start_runner(struct app *a, const struct offsite_work *work)
                                          .wake = &r->wake };
     handover_init(&r->run.handover);
 
-    r->wake.data = r->tick.data = r;
+    r->wake.data = r;
     (void)uv_async_init(a->loop, &r->wake, on_wake);
-    uv_timer_init(a->loop, &r->tick);
-    uv_timer_start(&r->tick, on_tick, 1, SNAPSHOT_RETRY_MS);
+    r->tick = loop_timer_new(a->loop, r);
+    uv_timer_start(r->tick, on_tick, 1, SNAPSHOT_RETRY_MS);
     LL_PREPEND(a->offsite_runners, r);
 }
 

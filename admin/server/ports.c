@@ -237,8 +237,6 @@ void ports_close_site(struct app *a)
     agents_close(a->agents);
     placement_set_agent_lacks(a->sched, NULL, NULL);
     survey_close(a->survey);
-    sandbox_close(a->sandbox);
-    job_usages_close(a->job_usages);
     execs_close(a->execs);
 }
 
@@ -293,8 +291,6 @@ static void open_site(struct app *a)
     a->agents = agents_new(a->loop, a->mesos_tls);
     agents_set_logins(a->agents, a->settings->master_authorization, a->settings->agent_authorization);
     a->trial_advice = trial_advice_new(a->loop, a->mesos_tls);
-    a->sandbox = sandbox_new(a->loop, a->agents);
-    a->job_usages = job_usages_new(a->loop, a->agents);
     a->execs = execs_new(&(struct execs_config){ a->loop, a->agents, a->auth, why_end_exec, a });
     struct str origin = flag_str(a->flags, FLAG_enable_cors_for);
     if (!origin.p && flag_bool(a->flags, FLAG_enable_cors_support)) origin = STR("*");
@@ -313,13 +309,8 @@ static void open_site(struct app *a)
                               .agents = a->agents,
                               .survey = a->survey,
                               .now_ms = app_now_ms,
-                              .sandbox = a->sandbox,
-                              .job_usages = a->job_usages,
                               .execs = a->execs,
-                              .enable_exec = flag_bool(a->flags, FLAG_enable_task_exec),
-                              .has_backups = flag_text(a->flags, FLAG_backup_dir) != NULL,
-                              .executor_user = flag_str(a->flags, FLAG_executor_user),
-                              .max_job_series = flag_int(a->flags, FLAG_metrics_max_job_series),
+                              .flags = a->flags,
                               .stats = a->stats,
                               .calls = a->calls,
                               .auth = a->auth,
@@ -333,9 +324,6 @@ static void open_site(struct app *a)
                               .arg = a };
     sc.allowed_hosts.names = flag_list(a->flags, FLAG_allowed_hosts, &sc.allowed_hosts.n);
     sc.allowed_hosts.own_name = a->settings->hostname;
-    sc.allowed_uids = flag_list(a->flags, FLAG_allowed_uids, &sc.n_allowed_uids);
-    sc.require_https = flag_bool(a->flags, FLAG_require_https);
-    sc.secrets_dir = flag_text(a->flags, FLAG_secrets_dir);
     a->site = site_new(&sc);
 }
 
@@ -350,7 +338,7 @@ static const struct http_request thrift_call = {
     .method = STR("POST"), .path = STR("/api"), .headers = thrift_headers, .n_headers = 3
 };
 
-static int new_server(struct app *a, enum flag_id flag, struct tls *tls, struct http_server **ret)
+static int listen_one(struct app *a, enum flag_id flag, struct tls *tls, struct http_server **ret, struct buf *err_text)
 {
     struct http_server_config c = {
         .tls = tls,
@@ -364,28 +352,17 @@ static int new_server(struct app *a, enum flag_id flag, struct tls *tls, struct 
         .on_drain = site_on_drain,
         .arg = a->site,
     };
-    return http_server_new(a->loop, &c, ret);
-}
+    int err = http_server_new(a->loop, &c, ret);
+    if (err) return err;
 
-/* Listens on -ip, or on all addresses. The IPv6 address takes IPv4 connections, too, but a machine may not have it. */
-static int bind_server(struct app *a, struct http_server *s, uint16_t port)
-{
+    /* Listen on -ip, or on all addresses. The IPv6 address takes IPv4 connections, too, but a machine may not have it. */
     const char *ip = flag_text(a->flags, FLAG_ip);
-    if (ip) return http_server_listen(s, ip, port);
-    int err = http_server_listen(s, "::", port);
-    return err == 0 || err == ERR_BUSY ? err : http_server_listen(s, "0.0.0.0", port);
-}
-
-static int listen_one(struct app *a, enum flag_id flag, struct tls *tls, struct http_server **ret, struct buf *err_text)
-{
     uint16_t port = (uint16_t)flag_int(a->flags, flag);
-    int err = new_server(a, flag, tls, ret);
-    if (!err) err = bind_server(a, *ret, port);
-    if (err) {
-        const char *ip = flag_text(a->flags, FLAG_ip);
+    err = http_server_listen(*ret, ip ? ip : "::", port);
+    if (err && err != ERR_BUSY && !ip) err = http_server_listen(*ret, "0.0.0.0", port);
+    if (err)
         buf_addf(err_text, "cannot listen on %s:%u (flags -ip, -%s): %s", ip ? ip : "all addresses", port,
                  flag_name(flag), err_str(err));
-    }
     return err;
 }
 

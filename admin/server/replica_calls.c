@@ -104,10 +104,7 @@ static struct api_replica_group *describe_group(const struct app *a, struct aren
 static void respond_with_group(const struct app *a, struct rpc_call *call)
 {
     struct arena arena = { 0 };
-    struct api_result result = { .replica_group = describe_group(a, &arena) };
-    struct api_response *response = rpc_call_response(call, &arena);
-    response->result = &result;
-    rpc_call_answer(call, response);
+    rpc_call_succeed(call, (struct api_result){ .replica_group = describe_group(a, &arena) });
     arena_release(&arena);
 }
 

@@ -18,10 +18,7 @@ void statuses_release(struct statuses *s)
 
 static void add(struct statuses *s, struct status_update u)
 {
-    if (s->n == s->cap) {
-        s->cap = s->cap ? 2 * s->cap : LIMIT_STATUS_BATCH;
-        s->v = xrealloc(s->v, s->cap * sizeof(*s->v));
-    }
+    ARRAY_GROW(s->v, s->n + 1, s->cap);
     u.task_id = arena_str(&s->arena, u.task_id);
     u.agent_id = arena_str(&s->arena, u.agent_id);
     u.message = arena_str(&s->arena, u.message);

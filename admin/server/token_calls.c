@@ -27,9 +27,7 @@ static void respond_with_login(const struct app *a, struct rpc_call *call)
     struct fingerprint ca = a->tls ? tls_root_fingerprint(a->tls) : (struct fingerprint){ 0 };
     if (*ca.hex) result.login->ca_fingerprint = str_c(ca.hex);
 
-    struct api_response *response = rpc_call_response(call, &arena);
-    response->result = &result;
-    rpc_call_answer(call, response);
+    rpc_call_succeed(call, result);
     arena_release(&arena);
 }
 

@@ -32,22 +32,16 @@ struct trial_advice *trial_advice_new(uv_loop_t *loop, struct tls *tls)
 {
     struct trial_advice *t = xcalloc(1, sizeof(*t));
     t->tls = tls;
-    int err = http_client_new(loop, &t->client);
-    assert(!err);
+    t->client = http_client_new(loop);
     return t;
-}
-
-static void on_client_closed(void *arg)
-{
-    struct trial_advice *t = arg;
-    assert(t->n_questions == 0);
-    free(t);
 }
 
 void trial_advice_close(struct trial_advice *t)
 {
     t->port = 0;
-    http_client_close(t->client, on_client_closed, t);
+    http_client_close(t->client, NULL, NULL);
+    assert(t->n_questions == 0);
+    free(t);
 }
 
 /* A trial's master has TLS on the loopback. Another such master says that it has no advice, and is not asked again. */

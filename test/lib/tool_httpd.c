@@ -11,7 +11,7 @@ enum { SLOW_MS = 200 };
 
 struct slow {
     uv_timer_t timer;
-    uint64_t id;
+    struct http_request *request; /* NULL: abandoned */
 };
 
 static struct http_server *server;
@@ -24,7 +24,7 @@ static void on_slow_closed(uv_handle_t *h)
 static void on_slow(uv_timer_t *t)
 {
     struct slow *s = (struct slow *)t;
-    struct http_request *r = server ? http_find(server, s->id) : NULL;
+    struct http_request *r = s->request;
     if (r) http_respond(r, 200, "text/plain", NULL, 0, "slow\n", 5);
     uv_close((uv_handle_t *)t, on_slow_closed);
 }
@@ -32,7 +32,8 @@ static void on_slow(uv_timer_t *t)
 static void answer_slowly(struct http_request *r, uv_loop_t *loop)
 {
     struct slow *s = xcalloc(1, sizeof *s);
-    s->id = r->id;
+    s->request = r;
+    r->user = s;
     uv_timer_init(loop, &s->timer);
     uv_timer_start(&s->timer, on_slow, SLOW_MS, 0);
 }
@@ -60,8 +61,9 @@ static void on_request(struct http_request *r, void *arg)
 
 static void on_abandoned(struct http_request *r, void *arg)
 {
-    (void)r;
     (void)arg;
+    struct slow *s = r->user;
+    if (s) s->request = NULL;
 }
 
 static void on_signal(uv_signal_t *h, int number)

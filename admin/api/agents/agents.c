@@ -3,6 +3,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "net/addr.h"
 #include "net/http_client.h"
 
 #include <assert.h>
@@ -13,7 +14,7 @@ struct agents {
     struct http_client *client;
     struct tls *tls;
     struct http_header master_login, agent_login;
-    char *ip; /* of the master; NULL: there is none */
+    char ip[ADDR_TEXT_MAX]; /* of the master; "": there is none */
     uint16_t port;
     struct agent_list *list; /* NULL: none yet */
     uint64_t read_ms;        /* when it was asked for, on the loop's clock; 0: never */
@@ -27,7 +28,7 @@ struct agents {
     struct buf answer;
     struct agent_list *next;
     int err;
-    bool closing, in_pool, client_closed;
+    bool closing, in_pool;
 };
 
 /* ---------------- the master ---------------- */
@@ -36,8 +37,7 @@ void agents_set_master(struct agents *a, const char *pid)
 {
     const char *at = pid ? strchr(pid, '@') : NULL, *from = at ? at + 1 : pid;
     const char *colon = pid ? strrchr(from, ':') : NULL;
-    free(a->ip);
-    a->ip = colon ? xstrndup(from, (size_t)(colon - from)) : NULL;
+    (void)snprintf(a->ip, sizeof(a->ip), "%.*s", colon ? (int)(colon - from) : 0, colon ? from : "");
     a->port = colon ? (uint16_t)strtoul(colon + 1, NULL, 10) : 0;
 }
 
@@ -63,11 +63,10 @@ static void read_in_pool(uv_work_t *w)
 
 static void free_if_over(struct agents *a)
 {
-    if (!a->client_closed || a->in_pool) return;
+    if (a->in_pool) return;
     agents_return(a->list);
     agents_return(a->next);
     buf_release(&a->answer);
-    free(a->ip);
     free(a);
 }
 
@@ -112,27 +111,16 @@ static void ask(struct agents *a)
 {
     a->call = (struct http_call){ .data = a,
                                   .cb = on_answer,
-                                  .ip = a->ip,
-                                  .port = a->port,
-                                  .tls = a->tls,
-                                  .method = "GET",
                                   .target = "/master/slaves",
-                                  .headers = &a->master_login,
-                                  .n_headers = a->master_login.value.p != NULL,
                                   .take_body = &a->answer,
                                   .max_body_bytes = LIMIT_AGENT_LIST_BYTES };
     a->busy = true;
     a->asked_ms = uv_now(a->loop);
-    int err = a->ip ? http_client_call(a->client, &a->call) : ERR_NOT_FOUND;
+    int err = agents_call_master(a, &a->call);
     if (err) finish(a, err);
 }
 
 /* ---------------- for others ---------------- */
-
-struct tls *agents_tls(const struct agents *a)
-{
-    return a->tls;
-}
 
 void agents_set_logins(struct agents *a, struct str master, struct str agent)
 {
@@ -145,15 +133,32 @@ const struct http_header *agents_login(const struct agents *a)
     return a->agent_login.value.p ? &a->agent_login : NULL;
 }
 
-bool agents_address_master(const struct agents *a, struct http_call *call, struct arena *arena)
+struct http_client *agents_client(const struct agents *a)
 {
-    if (a->closing || !a->ip) return false;
-    call->ip = arena_str(arena, str_c(a->ip)).p;
-    call->port = a->port;
+    return a->client;
+}
+
+static int send_call(const struct agents *a, struct http_call *call, const struct http_header *login)
+{
     call->tls = a->tls;
-    call->headers = &a->master_login;
-    call->n_headers = a->master_login.value.p != NULL;
-    return true;
+    if (!call->method) call->method = "GET";
+    if (!call->headers && login->value.p) {
+        call->headers = login;
+        call->n_headers = 1;
+    }
+    return http_client_call(a->client, call);
+}
+
+int agents_call(const struct agents *a, struct http_call *call)
+{
+    return send_call(a, call, &a->agent_login);
+}
+
+int agents_call_master(const struct agents *a, struct http_call *call)
+{
+    call->ip = a->ip;
+    call->port = a->port;
+    return *a->ip ? send_call(a, call, &a->master_login) : ERR_NOT_FOUND;
 }
 
 uint64_t agents_age_ms(const struct agents *a)
@@ -225,21 +230,14 @@ struct agents *agents_new(uv_loop_t *loop, struct tls *tls)
     struct agents *a = xcalloc(1, sizeof(*a));
     a->loop = loop;
     a->tls = tls;
-    int err = http_client_new(loop, &a->client);
-    assert(err == 0);
+    a->client = http_client_new(loop);
     return a;
-}
-
-static void on_client_closed(void *arg)
-{
-    struct agents *a = arg;
-    a->client_closed = true;
-    free_if_over(a);
 }
 
 void agents_close(struct agents *a)
 {
     a->closing = true;
     finish(a, 0);
-    http_client_close(a->client, on_client_closed, a);
+    http_client_close(a->client, NULL, NULL);
+    free_if_over(a);
 }

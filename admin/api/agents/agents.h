@@ -10,6 +10,7 @@
 
 struct agents;
 struct http_call;
+struct http_client;
 struct http_header;
 struct tls;
 
@@ -44,7 +45,7 @@ const struct agent *agent_list_find(const struct agent_list *l, struct str id); 
 
 /* tls: as Mesos uses it, see libprocess_tls(). NULL: it does not. */
 struct agents *agents_new(uv_loop_t *loop, struct tls *tls);
-/* Before it returns, all waiters are called, and find nothing. */
+/* Before it returns, all waiters are called, and find nothing, and all calls are cancelled. */
 void agents_close(struct agents *a);
 
 /* Values of the Authorization header for masters and for agents; unset: none. They are not copied. */
@@ -73,11 +74,13 @@ const char *agents_why_unknown(const struct agents *a);
 /* The list with one more reference, which only the loop may take and return; NULL: there is none. */
 struct agent_list *agents_hold(struct agents *a);
 void agents_return(struct agent_list *l);
-/* For connections to agents. */
-struct tls *agents_tls(const struct agents *a);
+/* Like http_client_call(), with the TLS of Mesos. The method defaults to GET, and the headers to the login. */
+int agents_call(const struct agents *a, struct http_call *call);
+/* The same for the leading master, whose address it fills in. ERR_NOT_FOUND: there is none. */
+int agents_call_master(const struct agents *a, struct http_call *call);
+/* For calls that differ from those. */
+struct http_client *agents_client(const struct agents *a);
 const struct http_header *agents_login(const struct agents *a); /* NULL: none */
-/* Fills in the address, TLS and login of a call to the leading master. The address is copied. False: there is none. */
-bool agents_address_master(const struct agents *a, struct http_call *call, struct arena *arena);
 /* How old the list is, on the loop's clock; UINT64_MAX: there is none. */
 uint64_t agents_age_ms(const struct agents *a);
 

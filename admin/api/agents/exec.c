@@ -1,12 +1,14 @@
 #include "admin/api/agents/exec_session.h"
 
 #include "admin/api/agents/sandbox.h"
+#include "admin/api/rpc/exchange.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/uuid.h"
 #include "core/json/write.h"
 #include "core/store/store.h"
 #include "core/launch/script.h"
+#include "net/handles.h"
 #include "net/recordio.h"
 #include "net/url.h"
 
@@ -46,7 +48,7 @@ static void audit_start(const struct session *s, struct str command)
 
 static void reject_next_input(struct session *s, int status, const char *why)
 {
-    if (s->next_input) sandbox_refuse(s->next_input, status, why);
+    if (s->next_input) exchange_reply_error(s->next_input, status, why);
     s->next_input = NULL;
 }
 
@@ -88,7 +90,7 @@ void fail_session(struct session *s, int status, const char *why)
         json_add_string_field(&line, "error", str_c(why));
         write_last_line(s, &line);
     } else {
-        sandbox_refuse(s->request, status, why);
+        exchange_reply_error(s->request, status, why);
     }
     end_session(s, "FAILED", why);
 }
@@ -121,12 +123,6 @@ static void report_exit(struct session *s)
     end_session(s, "ENDED", arena_strf(&s->arena, "%s %d", kind, number).p);
 }
 
-static void on_removed(struct http_call *c, int err)
-{
-    (void)err; /* the agent removes it with the task's sandbox at the latest */
-    call_done(c);
-}
-
 static void on_waited(struct http_call *c, int err)
 {
     struct session *s = call_done(c);
@@ -136,8 +132,7 @@ static void on_waited(struct http_call *c, int err)
     }
     s->has_waited = true;
     s->wait_status = c->status == 200 ? agent_read_wait_status(c->ret_body) : -1;
-    agent_write_call(&s->calls[CALL_REMOVE].body, "REMOVE_CONTAINER", "remove_container", buf_cstr(&s->container));
-    call_agent(s, CALL_REMOVE, on_removed, NULL);
+    remove_container(s, CALL_REMOVE, s->container);
     report_exit(s);
 }
 
@@ -160,7 +155,7 @@ static void on_launched(struct session *s)
     }
 
     /* Now, because an agent forgets a command in a Docker container as soon as its output has ended. */
-    agent_write_call(&s->calls[CALL_WAIT].body, "WAIT_CONTAINER", "wait_container", buf_cstr(&s->container));
+    agent_write_call(&s->calls[CALL_WAIT].body, "WAIT_CONTAINER", "wait_container", s->container);
     call_agent(s, CALL_WAIT, on_waited, NULL);
     if (!s->request) cancel_call(s, CALL_OUTPUT);
 }
@@ -241,7 +236,7 @@ static void write_input(struct session *s, struct str data, bool eof)
     if (!size.rows && !data.n && !eof) return;
 
     s->has_sent_input = true;
-    agent_write_input(&s->calls[CALL_INPUT].body, buf_cstr(&s->container), size, data, eof);
+    agent_write_input(&s->calls[CALL_INPUT].body, s->container, size, data, eof);
     call_agent(s, CALL_INPUT, on_input_written, NULL);
 }
 
@@ -273,13 +268,13 @@ void execs_input(struct execs *e, struct http_request *r, const struct exec_inpu
     while (s && !str_eq(input->session, str_c(s->id))) s = s->next;
 
     if (!s || !s->request || !s->has_launched || !str_eq(s->q.audit.user, input->user)) {
-        sandbox_refuse(r, 404, "There is no such session");
+        exchange_reply_error(r, 404, "There is no such session");
     } else if (!check_permission(s)) {
-        sandbox_refuse(r, 403, "The session has ended, because its user has lost the permission task:exec");
+        exchange_reply_error(r, 403, "The session has ended, because its user has lost the permission task:exec");
     } else if (r->body.n > LIMIT_EXEC_INPUT_BYTES) {
-        sandbox_refuse(r, 413, "The input of one request must be at most 256 KiB");
+        exchange_reply_error(r, 413, "The input of one request must be at most 256 KiB");
     } else if (s->next_input) {
-        sandbox_refuse(r, 409, "Another request with input is waiting. Send this one again");
+        exchange_reply_error(r, 409, "Another request with input is waiting. Send this one again");
     } else {
         s->next_input = r;
         s->next_options = (struct exec_input){ .resize = input->resize, .eof = input->eof };
@@ -291,8 +286,7 @@ void execs_input(struct execs *e, struct http_request *r, const struct exec_inpu
 
 void start_command(struct session *s)
 {
-    agent_write_launch(&s->calls[CALL_OUTPUT].body, buf_cstr(&s->container), s->q.script, s->q.unix_user,
-                       s->q.terminal);
+    agent_write_launch(&s->calls[CALL_OUTPUT].body, s->container, s->q.script, s->q.unix_user, s->q.terminal);
     call_agent(s, CALL_OUTPUT, on_output_end, on_output);
 }
 
@@ -311,7 +305,7 @@ static void start_in_container(struct session *s, struct str tasks)
         return;
     }
 
-    buf_add_str(&s->container, agent_nested_id(s->name, s->parent, &s->arena));
+    s->container = agent_nested_id(s->name, s->parent, &s->arena).p;
     struct window_size size = s->q.terminal;
     if (size.rows) s->q.script = script_with_terminal_size(s->q.script, size.rows, size.columns, &s->arena);
     s->q.script = script_with_mark(s->q.script, s->name, &s->arena);
@@ -385,7 +379,6 @@ static void free_ended_sessions(struct execs *e)
         for (int i = 0; i < CALL_KINDS; i++) is_busy |= s->calls[i].in_flight;
         if (is_busy) continue;
         DL_DELETE(e->sessions, s);
-        buf_release(&s->container);
         buf_release(&s->records);
         buf_release(&s->reaper.records);
         arena_release(&s->arena);
@@ -493,7 +486,7 @@ void execs_start(struct execs *e, struct http_request *r, const struct exec_quer
     int status = admit_session(e, q->audit.client);
     struct session *s = new_session(e, q);
     s->request = r;
-    if (!uv_is_active((uv_handle_t *)&e->timer)) uv_timer_start(&e->timer, on_tick, TICK_MS, TICK_MS);
+    if (!uv_is_active((uv_handle_t *)e->timer)) uv_timer_start(e->timer, on_tick, TICK_MS, TICK_MS);
     if (status) {
         fail_session(s, status, "Too many commands are running in tasks. Try again");
         return;
@@ -538,30 +531,14 @@ struct execs *execs_new(const struct execs_config *c)
 {
     struct execs *e = xcalloc(1, sizeof(*e));
     e->c = *c;
-    uv_timer_init(c->loop, &e->timer);
-    e->timer.data = e;
-    int err = http_client_new(c->loop, &e->client);
-    assert(err == 0);
+    e->timer = loop_timer_new(c->loop, e);
     return e;
-}
-
-static void on_timer_closed(uv_handle_t *timer)
-{
-    struct execs *e = timer->data;
-    free_ended_sessions(e);
-    assert(!e->sessions);
-    free(e);
-}
-
-static void on_client_closed(void *execs)
-{
-    struct execs *e = execs;
-    uv_close((uv_handle_t *)&e->timer, on_timer_closed);
 }
 
 void execs_close(struct execs *e)
 {
-    e->closing = true;
-    uv_timer_stop(&e->timer);
-    http_client_close(e->client, on_client_closed, e);
+    free_ended_sessions(e);
+    assert(!e->sessions);
+    loop_handle_free(e->timer);
+    free(e);
 }

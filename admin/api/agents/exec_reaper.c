@@ -28,18 +28,10 @@ enum {
 
 /* ---------------- its life ---------------- */
 
-static void on_removed(struct http_call *c, int err)
-{
-    (void)err; /* the agent removes it with the task's sandbox at the latest */
-    call_done(c);
-}
-
 static void on_waited(struct http_call *c, int err)
 {
     struct session *s = call_done(c);
-    if (err) return;
-    agent_write_call(&s->calls[CALL_REAPER_REMOVE].body, "REMOVE_CONTAINER", "remove_container", s->reaper.container);
-    call_agent(s, CALL_REAPER_REMOVE, on_removed, NULL);
+    if (!err) remove_container(s, CALL_REAPER_REMOVE, s->reaper.container);
 }
 
 static bool command_awaits_reaper(const struct session *s)

@@ -25,11 +25,11 @@ static const uint64_t timeouts_ms[CALL_KINDS] = {
     [CALL_REAPER_REMOVE] = LIMIT_SANDBOX_MS,
 };
 
-static void send_call(struct session *s, struct agent_call *c)
+static void send_call(struct session *s, struct agent_call *c, int (*send)(const struct agents *, struct http_call *))
 {
     assert(!c->in_flight);
     c->in_flight = true;
-    int err = s->e->closing ? ERR_CLOSED : http_client_call(s->e->client, &c->http);
+    int err = send(s->e->c.agents, &c->http);
     if (err) c->http.cb(&c->http, err);
 }
 
@@ -54,7 +54,6 @@ void call_agent(struct session *s, enum call_kind kind, void (*cb)(struct http_c
                             .on_data = on_data,
                             .ip = s->ip,
                             .port = s->port,
-                            .tls = agents_tls(s->e->c.agents),
                             .method = "POST",
                             .target = "/api/v1",
                             .headers = c->headers,
@@ -62,7 +61,7 @@ void call_agent(struct session *s, enum call_kind kind, void (*cb)(struct http_c
                             .body = { buf_cstr(&c->body), (uint32_t)c->body.len },
                             .timeout_ms = timeouts_ms[kind],
                             .max_body_bytes = kind == CALL_FIND ? LIMIT_AGENT_TASKS_BYTES : LIMIT_EXEC_RECORD_BYTES };
-    send_call(s, c);
+    send_call(s, c, agents_call);
 }
 
 void call_master(struct session *s, enum call_kind kind, const char *target, void (*cb)(struct http_call *c, int err))
@@ -70,14 +69,10 @@ void call_master(struct session *s, enum call_kind kind, const char *target, voi
     struct agent_call *c = &s->calls[kind];
     c->http = (struct http_call){ .data = s,
                                   .cb = cb,
-                                  .method = "GET",
                                   .target = target,
                                   .timeout_ms = timeouts_ms[kind],
                                   .max_body_bytes = LIMIT_AGENT_TASKS_BYTES };
-    if (agents_address_master(s->e->c.agents, &c->http, &s->arena))
-        send_call(s, c);
-    else
-        cb(&c->http, ERR_NOT_FOUND);
+    send_call(s, c, agents_call_master);
 }
 
 struct session *call_done(struct http_call *http)
@@ -86,6 +81,18 @@ struct session *call_done(struct http_call *http)
     c->in_flight = false;
     buf_release(&c->body);
     return http->data;
+}
+
+static void on_removed(struct http_call *c, int err)
+{
+    (void)err; /* the agent removes it with the task's sandbox at the latest */
+    call_done(c);
+}
+
+void remove_container(struct session *s, enum call_kind kind, const char *container)
+{
+    agent_write_call(&s->calls[kind].body, "REMOVE_CONTAINER", "remove_container", container);
+    call_agent(s, kind, on_removed, NULL);
 }
 
 void cancel_call(struct session *s, enum call_kind kind)

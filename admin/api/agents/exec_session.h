@@ -62,8 +62,7 @@ struct session {
     bool awaits_agent;
     const char *ip;
     uint16_t port;
-    const char *parent;   /* the task's container, as JSON */
-    struct buf container; /* the nested one, as JSON */
+    const char *parent, *container; /* the task's container and the nested one, as JSON */
     struct agent_call calls[CALL_KINDS];
     struct buf records; /* the incomplete end of the output */
     struct notice_filter notice;
@@ -80,10 +79,8 @@ struct session {
 
 struct execs {
     struct execs_config c;
-    struct http_client *client;
-    uv_timer_t timer; /* runs while there are sessions */
+    uv_timer_t *timer; /* runs while there are sessions */
     struct session *sessions;
-    bool closing;
 };
 
 /* ---- exec_session.c. cb is called in any case, and begins with call_done(). ---- */
@@ -93,6 +90,7 @@ void call_agent(struct session *s, enum call_kind kind, void (*cb)(struct http_c
                 void (*on_data)(struct http_call *c, struct str part));
 void call_master(struct session *s, enum call_kind kind, const char *target, void (*cb)(struct http_call *c, int err));
 struct session *call_done(struct http_call *http);
+void remove_container(struct session *s, enum call_kind kind, const char *container);
 void cancel_call(struct session *s, enum call_kind kind);
 /* Why a call to the agent has failed, for the user. */
 const char *describe_failure(struct session *s, const struct http_call *c, int err);

@@ -30,28 +30,12 @@ struct survey {
     struct survey *prev, *next;
 };
 
-struct job_usages {
-    uv_loop_t *loop;
-    struct agents *agents;
-    struct http_client *client;
-    struct survey *surveys;
-    bool closing, client_closed;
-};
-
-static void free_if_over(struct job_usages *u)
-{
-    if (!u->client_closed || u->surveys) return;
-    free(u);
-}
-
 static void free_survey(struct exchange *x)
 {
     struct survey *s = (struct survey *)x;
-    struct job_usages *u = s->u;
-    DL_DELETE(u->surveys, s);
+    DL_DELETE(s->u->surveys, s);
     arena_release(&s->q.arena);
     free(s);
-    free_if_over(u);
 }
 
 void usage_list_processes(struct usage_instance *instance, const struct config *config, struct arena *a)
@@ -174,23 +158,18 @@ static void on_statistics(struct http_call *c, int err)
 static const char *ask_agent(struct survey *s, struct agent_request *slot, struct str agent_id)
 {
     const struct agent *agent = agents_find(s->u->agents, agent_id);
-    const struct http_header *login = agents_login(s->u->agents);
     if (!agent || !agent->ip.p) return agents_why_unknown(s->u->agents);
-    if (s->u->closing || !s->x.request || uv_now(s->u->loop) + AGENT_MS > s->deadline_ms)
+    if (!s->x.request || uv_now(s->u->loop) + AGENT_MS > s->deadline_ms)
         return "The agent was not asked, because others were slow";
 
     slot->call = (struct http_call){ .data = s,
                                      .cb = on_statistics,
-                                     .ip = arena_str(&s->q.arena, agent->ip).p,
+                                     .ip = agent->ip.p,
                                      .port = agent->port,
-                                     .tls = agents_tls(s->u->agents),
-                                     .method = "GET",
                                      .target = "/monitor/statistics",
-                                     .headers = login,
-                                     .n_headers = login != NULL,
                                      .timeout_ms = AGENT_MS,
                                      .max_body_bytes = LIMIT_SANDBOX_ANSWER_BYTES };
-    if (http_client_call(s->u->client, &slot->call)) return "The request to the agent could not be sent";
+    if (agents_call(s->u->agents, &slot->call)) return "The request to the agent could not be sent";
 
     slot->agent_id = agent_id;
     for (uint32_t i = 0; i < s->q.n_instances; i++)
@@ -225,8 +204,8 @@ void job_usages_serve(struct job_usages *u, struct http_request *r, struct usage
         own += ip_eq(ip_client(other->q.client), ip_client(q->client));
     }
     if (own >= LIMIT_CLIENT_USAGE_REQUESTS || all >= LIMIT_USAGE_REQUESTS) {
-        sandbox_refuse(r, own >= LIMIT_CLIENT_USAGE_REQUESTS ? 429 : 503,
-                       "Too many jobs are being measured. Try again");
+        exchange_reply_error(r, own >= LIMIT_CLIENT_USAGE_REQUESTS ? 429 : 503,
+                             "Too many jobs are being measured. Try again");
         arena_release(&q->arena);
         return;
     }
@@ -246,27 +225,4 @@ void job_usages_serve(struct job_usages *u, struct http_request *r, struct usage
     }
     s->waiter = (struct agents_waiter){ ask_agents, s, NULL };
     agents_want(u->agents, max_age_ms, &s->waiter);
-}
-
-struct job_usages *job_usages_new(uv_loop_t *loop, struct agents *agents)
-{
-    struct job_usages *u = xcalloc(1, sizeof(*u));
-    u->loop = loop;
-    u->agents = agents;
-    int err = http_client_new(loop, &u->client);
-    assert(err == 0);
-    return u;
-}
-
-static void on_client_closed(void *usages)
-{
-    struct job_usages *u = usages;
-    u->client_closed = true;
-    free_if_over(u);
-}
-
-void job_usages_close(struct job_usages *u)
-{
-    u->closing = true;
-    http_client_close(u->client, on_client_closed, u);
 }

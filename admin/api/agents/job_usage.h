@@ -7,7 +7,12 @@
 #include "core/store/store.h"
 #include "net/http.h"
 
-struct job_usages;
+/* Zeroed except for the first two fields. It must stay until the loop has ended. */
+struct job_usages {
+    uv_loop_t *loop;
+    struct agents *agents;
+    struct survey *surveys;
+};
 
 /* What the job gives one of the processes of an instance with sidecars. Agents measure only their sum. */
 struct usage_process {
@@ -42,9 +47,6 @@ struct usage_query {
 /* Sets `processes` for a task of this config. */
 void usage_list_processes(struct usage_instance *instance, const struct config *config, struct arena *a);
 
-struct job_usages *job_usages_new(uv_loop_t *loop, struct agents *agents);
-/* After the agents and the HTTP servers. */
-void job_usages_close(struct job_usages *u);
 /* Responds within LIMIT_SANDBOX_MS of finding the agents. Takes over the query's arena. While the request waits,
  * on_abandoned must go to exchange_abandoned(). */
 void job_usages_serve(struct job_usages *u, struct http_request *r, struct usage_query *q);

@@ -1,6 +1,7 @@
 #include "admin/api/agents/machine_report.h"
 
 #include "core/json/tree.h"
+#include "net/http_parser.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -9,14 +10,9 @@
 /* The agent's clock may differ from ours. 0 if the response has no date; then no report counts as old. */
 static int64_t agent_secs(const struct http_call *response, struct arena *a)
 {
-    for (uint32_t i = 0; i < response->n_ret_headers; i++) {
-        const struct http_header *h = &response->ret_headers[i];
-        if (!h->value.n || strcasecmp(arena_str(a, h->name).p, "Date") != 0) continue;
-
-        struct tm date = { 0 };
-        if (strptime(arena_str(a, h->value).p, "%a, %d %b %Y %T GMT", &date)) return timegm(&date);
-    }
-    return 0;
+    struct str text = arena_str(a, http_header_find(response->ret_headers, response->n_ret_headers, "Date"));
+    struct tm date = { 0 };
+    return text.n && strptime(text.p, "%a, %d %b %Y %T GMT", &date) ? timegm(&date) : 0;
 }
 
 void machine_report_read(struct output_status *report, const struct http_call *response, struct buf *volumes)

@@ -46,7 +46,6 @@ struct request {
 
 struct sampler {
     struct sampler_config c;
-    struct http_client *client;
     uint64_t rounds;
     struct round_start {
         uint64_t loop_ms;
@@ -208,20 +207,15 @@ static bool ask_agent(struct sampler *s, struct request *r, uint32_t i)
     const struct agent *agent = &s->list->v[i];
     if (!agent->active || !agent->ip.p || repeats_previous(s->list, i)) return false;
 
-    const struct http_header *login = agents_login(s->c.agents);
     r->call = (struct http_call){ .data = s,
                                   .cb = on_statistics,
                                   .ip = agent->ip.p,
                                   .port = agent->port,
                                   .has_own_connection = true,
-                                  .tls = agents_tls(s->c.agents),
-                                  .method = "GET",
                                   .target = TARGET,
-                                  .headers = login,
-                                  .n_headers = login != NULL,
                                   .timeout_ms = LIMIT_SANDBOX_MS,
                                   .max_body_bytes = LIMIT_SANDBOX_ANSWER_BYTES };
-    return http_client_call(s->client, &r->call) == 0;
+    return agents_call(s->c.agents, &r->call) == 0;
 }
 
 /* Gives each idle request its next agent, and ends the round once all are idle. */
@@ -290,23 +284,19 @@ struct sampler *sampler_new(const struct sampler_config *c)
 {
     struct sampler *s = xcalloc(1, sizeof(*s));
     s->c = *c;
-    int err = http_client_new(c->loop, &s->client);
-    assert(err == 0);
     return s;
 }
 
-static void on_client_closed(void *sampler)
+void sampler_stop(struct sampler *s)
 {
-    struct sampler *s = sampler;
+    s->is_closing = true;
+}
+
+void sampler_free(struct sampler *s)
+{
     agents_return(s->list);
     usage_rows_release(&s->sums);
     release_readings(&s->before);
     release_readings(&s->now);
     free(s);
-}
-
-void sampler_close(struct sampler *s)
-{
-    s->is_closing = true;
-    http_client_close(s->client, on_client_closed, s);
 }

@@ -20,15 +20,6 @@
 /* Only the agent can resolve links. It rejects a path that leaves the sandbox with these words. */
 #define LEAVES_SANDBOX "is inaccessible"
 
-struct sandbox {
-    uv_loop_t *loop;
-    struct agents *agents;
-    struct http_client *client;
-    struct reader *readers;
-    unsigned n_readers;
-    bool closing, client_closed;
-};
-
 /* The question under way, if it is about the gap in trimmed output. */
 enum gap_question {
     GAP_NOT_ASKED,
@@ -64,18 +55,11 @@ struct reader {
 
 /* ---------------- ending ---------------- */
 
-static void free_if_over(struct sandbox *s)
-{
-    if (!s->client_closed || s->readers) return;
-    free(s);
-}
-
 static void free_reader(struct exchange *x)
 {
     struct reader *r = (struct reader *)x;
-    struct sandbox *s = r->s;
-    DL_DELETE(s->readers, r);
-    s->n_readers--;
+    DL_DELETE(r->s->readers, r);
+    r->s->n_readers--;
     buf_release(&r->target);
     buf_release(&r->ip);
     buf_release(&r->piece);
@@ -83,21 +67,6 @@ static void free_reader(struct exchange *x)
     free(r->period.times.v);
     arena_release(&r->arena);
     free(r);
-    free_if_over(s);
-}
-
-static void write_error(const char *why, struct buf *out)
-{
-    buf_adds(out, "{\"error\":");
-    text_json_string(out, str_c(why), false);
-    buf_addc(out, '}');
-}
-
-void sandbox_refuse(struct http_request *r, int status, const char *why)
-{
-    struct buf body = { 0 };
-    write_error(why, &body);
-    http_respond_buf(r, status, TYPE_JSON, NULL, 0, &body);
 }
 
 /* A download that ends before its announced length closes the connection, which the client sees as an error. */
@@ -122,7 +91,7 @@ static void fail(struct reader *r, int status, const char *why)
     }
     r->x.answer.status = status;
     buf_reset(&r->x.answer.body);
-    write_error(why, &r->x.answer.body);
+    exchange_write_error(why, &r->x.answer.body);
     exchange_send(&r->x);
 }
 
@@ -234,21 +203,15 @@ static void write_target(struct reader *r)
 
 static void ask(struct reader *r)
 {
-    const struct http_header *login = agents_login(r->s->agents);
     write_target(r);
     r->call = (struct http_call){ .data = r,
                                   .cb = on_answer,
                                   .ip = buf_cstr(&r->ip),
                                   .port = r->call.port,
-                                  .tls = agents_tls(r->s->agents),
-                                  .method = "GET",
                                   .target = buf_cstr(&r->target),
-                                  .headers = login,
-                                  .n_headers = login != NULL,
                                   .timeout_ms = LIMIT_SANDBOX_MS,
                                   .max_body_bytes = LIMIT_SANDBOX_ANSWER_BYTES };
-    int err = r->s->closing ? ERR_CLOSED : http_client_call(r->s->client, &r->call);
-    if (err) fail(r, 502, "The request to the agent could not be sent");
+    if (agents_call(r->s->agents, &r->call)) fail(r, 502, "The request to the agent could not be sent");
 }
 
 /* ---------------- its answers ---------------- */
@@ -654,7 +617,7 @@ static void on_success(struct reader *r, struct str body)
 static void on_answer(struct http_call *c, int err)
 {
     struct reader *r = c->data;
-    if (!r->x.request || r->s->closing) {
+    if (!r->x.request) {
         fail(r, 503, "The scheduler is shutting down");
     } else if (err == ERR_TOO_BIG && r->q.unless_private) {
         fail(r, 502, "The task has secret files, and the directory has too many entries to tell them from others");
@@ -692,8 +655,7 @@ static int admit_reader(const struct sandbox *s, const struct sandbox_query *q)
     struct ip client = ip_client(q->client);
     unsigned own = 0, downloads = 0, own_downloads = 0;
     for (const struct reader *r = s->readers; r; r = r->next) {
-        struct ip other = ip_client(r->q.client);
-        bool is_own = memcmp(&client, &other, sizeof(client)) == 0, is_download = r->q.want == SANDBOX_DOWNLOAD;
+        bool is_own = ip_eq(client, ip_client(r->q.client)), is_download = r->q.want == SANDBOX_DOWNLOAD;
         own += is_own;
         downloads += is_download;
         own_downloads += is_own && is_download;
@@ -709,7 +671,7 @@ void sandbox_serve(struct sandbox *s, struct http_request *request, const struct
 {
     int status = admit_reader(s, q);
     if (status) {
-        sandbox_refuse(request, status, "Too many files are being read. Try again");
+        exchange_reply_error(request, status, "Too many files are being read. Try again");
         return;
     }
     struct reader *r = xcalloc(1, sizeof(*r));
@@ -758,27 +720,4 @@ void sandbox_drained(struct sandbox *s, struct http_request *request)
     if (!r || !r->paused) return;
     r->paused = false;
     ask(r);
-}
-
-struct sandbox *sandbox_new(uv_loop_t *loop, struct agents *agents)
-{
-    struct sandbox *s = xcalloc(1, sizeof(*s));
-    s->loop = loop;
-    s->agents = agents;
-    int err = http_client_new(loop, &s->client);
-    assert(err == 0);
-    return s;
-}
-
-static void on_client_closed(void *sandbox)
-{
-    struct sandbox *s = sandbox;
-    s->client_closed = true;
-    free_if_over(s);
-}
-
-void sandbox_close(struct sandbox *s)
-{
-    s->closing = true;
-    http_client_close(s->client, on_client_closed, s);
 }

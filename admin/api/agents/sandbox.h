@@ -19,7 +19,13 @@
 #define SANDBOX_FILE_IS_PRIVATE                                                                                        \
     "The file may contain secrets. Only 'aurora task exec' can read it (permission task:exec)"
 
-struct sandbox;
+/* Zeroed except for the first two fields. It must stay until the loop has ended. */
+struct sandbox {
+    uv_loop_t *loop;
+    struct agents *agents;
+    struct reader *readers;
+    unsigned n_readers;
+};
 
 enum sandbox_want {
     SANDBOX_PIECE,    /* {"offset": 0, "next": 5, "size": 5, "data": "text\n"} */
@@ -51,14 +57,8 @@ struct sandbox_query {
     const char *not_found; /* the error if the agent has no such file; static */
 };
 
-struct sandbox *sandbox_new(uv_loop_t *loop, struct agents *agents);
-/* After the agents and the HTTP servers. */
-void sandbox_close(struct sandbox *s);
-
 /* Answers the request later. The query is copied. */
 void sandbox_serve(struct sandbox *s, struct http_request *r, const struct sandbox_query *q);
-/* Answers with {"error": why}. */
-void sandbox_refuse(struct http_request *r, int status, const char *why);
 /* For http_server_config. False: the request is none of ours. */
 bool sandbox_abandoned(struct sandbox *s, struct http_request *r);
 void sandbox_drained(struct sandbox *s, struct http_request *r);

@@ -6,6 +6,7 @@
 #include "core/base/limits.h"
 #include "core/json/tree.h"
 #include "core/launch/agent_features.h"
+#include "net/handles.h"
 #include "net/http_client.h"
 #include "net/tls.h"
 
@@ -26,9 +27,13 @@ enum {
 
 enum stage { STAGE_IDLE, STAGE_MASTER, STAGE_LIST, STAGE_AGENTS };
 
+struct visit;
+typedef void visit_cb(struct agent_survey *s, struct visit *v, int err);
+
 /* The requests to one agent, or to the master. */
 struct visit {
     struct http_call call; /* first */
+    visit_cb *on_response;
     bool is_busy;
     uint32_t agent; /* in the list */
     struct agent_facts facts;
@@ -38,15 +43,11 @@ struct visit {
 
 struct agent_survey {
     struct survey_config c;
-    struct agents *agents; /* its own, so that the age of the pages' list does not depend on surveys */
-    struct http_client *client;
+    struct agents *agents;     /* its own, so that the age of the pages' list does not depend on surveys */
     struct tls *anonymous_tls; /* for access_probe */
-    struct http_header master_login;
-    uv_timer_t timer;
+    uv_timer_t *timer;
     struct survey_results results;
 
-    char master_ip[INET6_ADDRSTRLEN]; /* "": none */
-    uint16_t master_port;
     bool files_on_loopback;
     uv_interface_address_t *interfaces;
     int n_interfaces;
@@ -63,7 +64,6 @@ struct agent_survey {
     struct visit visits[LIMIT_SURVEY_REQUESTS];
 
     bool is_closing;
-    unsigned open_parts;
 };
 
 static void on_timer(uv_timer_t *t);
@@ -111,41 +111,35 @@ static struct agent_facts listed_facts(const struct agent_survey *s, const struc
 
 /* ---------------- requests ---------------- */
 
-static void prepare_request(struct agent_survey *s, struct visit *v, const char *target,
-                            void (*cb)(struct http_call *c, int err))
+static void on_response(struct http_call *c, int err)
 {
-    v->call = (struct http_call){ .data = s,
-                                  .cb = cb,
-                                  .ip = s->master_ip,
-                                  .port = s->master_port,
-                                  .tls = s->c.tls,
-                                  .method = "GET",
-                                  .target = target,
-                                  .timeout_ms = LIMIT_SURVEY_MS,
-                                  .max_body_bytes = LIMIT_SURVEY_RESPONSE_BYTES };
-    if (s->stage == STAGE_AGENTS) {
-        const struct agent *a = &s->results.list->v[v->agent];
-        v->call.ip = a->ip.p;
-        v->call.port = a->port;
-        v->call.headers = agents_login(s->agents);
-    } else if (s->master_login.value.p) {
-        v->call.headers = &s->master_login;
-    }
-    v->call.n_headers = v->call.headers != NULL;
+    struct agent_survey *s = c->data;
+    struct visit *v = (struct visit *)c;
+    if (!s->is_closing) v->on_response(s, v, err);
 }
 
-/* Returns false if the request was not sent. */
-static bool send_prepared(struct agent_survey *s, struct visit *v)
+/* Goes to the visit's agent, or in an earlier stage to the master. Returns false if the request was not sent. */
+static bool send_call(struct agent_survey *s, struct visit *v, struct http_call call, visit_cb *cb)
 {
-    v->is_busy = v->call.ip && http_client_call(s->client, &v->call) == 0;
+    v->on_response = cb;
+    v->call = call;
+    v->call.data = s;
+    v->call.cb = on_response;
+    v->call.timeout_ms = LIMIT_SURVEY_MS;
+    v->call.max_body_bytes = LIMIT_SURVEY_RESPONSE_BYTES;
+    if (s->stage == STAGE_AGENTS) {
+        v->call.ip = s->results.list->v[v->agent].ip.p;
+        v->call.port = s->results.list->v[v->agent].port;
+        v->is_busy = v->call.ip && agents_call(s->agents, &v->call) == 0;
+    } else {
+        v->is_busy = agents_call_master(s->agents, &v->call) == 0;
+    }
     return v->is_busy;
 }
 
-static bool send_request(struct agent_survey *s, struct visit *v, const char *target,
-                         void (*cb)(struct http_call *c, int err))
+static bool send_request(struct agent_survey *s, struct visit *v, const char *target, visit_cb *cb)
 {
-    prepare_request(s, v, target, cb);
-    return send_prepared(s, v);
+    return send_call(s, v, (struct http_call){ .target = target }, cb);
 }
 
 static enum survey_outcome outcome_of(const struct http_call *c, int err)
@@ -161,13 +155,14 @@ static void probe_access(struct agent_survey *s, struct visit *v, enum survey_ou
                          void (*done)(struct access_probe *p, enum access access))
 {
     v->probe = (struct access_probe){ .call = { .data = s, .ip = v->call.ip, .port = v->call.port },
-                                      .client = s->client,
+                                      .client = agents_client(s->agents),
                                       .tls = s->anonymous_tls,
                                       .is_closing = &s->is_closing,
                                       .done = done };
+    struct str login = s->stage == STAGE_AGENTS ? s->c.agent_login : s->c.master_login;
     if (outcome != SURVEY_READ)
         done(&v->probe, ACCESS_UNKNOWN);
-    else if (!s->c.tls && !v->call.n_headers)
+    else if (!s->c.tls && !login.p)
         done(&v->probe, ACCESS_OPEN); /* the scheduler itself has read without credentials */
     else
         access_probe_run(&v->probe);
@@ -192,7 +187,7 @@ static void start_timer(struct agent_survey *s)
     if (s->is_requested) pause_ms = TICK_MS + (uint64_t)count_agents(s) * REQUESTED_PAUSE_MS_PER_AGENT;
 
     uint64_t due_ms = s->completed_ms + pause_ms, now_ms = uv_now(s->c.loop);
-    uv_timer_start(&s->timer, on_timer, due_ms > now_ms ? due_ms - now_ms : 1, 0);
+    uv_timer_start(s->timer, on_timer, due_ms > now_ms ? due_ms - now_ms : 1, 0);
 }
 
 static void complete_survey(struct agent_survey *s)
@@ -227,15 +222,11 @@ static void read_report(struct agent_survey *s, struct output_status *report, co
     buf_release(&volumes);
 }
 
-static void on_report(struct http_call *c, int err)
+static void on_report(struct agent_survey *s, struct visit *v, int err)
 {
-    struct agent_survey *s = c->data;
-    struct visit *v = (struct visit *)c;
-    if (s->is_closing) return;
-
     /* After a failure the last report stays, so that its problems do not end and begin again. */
     struct surveyed *agent = &s->results.agents[v->agent];
-    if (!err) read_report(s, &agent->report, c);
+    if (!err) read_report(s, &agent->report, &v->call);
     agent->report_ms = uv_now(s->c.loop);
     v->is_busy = false;
 }
@@ -280,15 +271,10 @@ static void finish_visit(struct agent_survey *s, struct visit *v, enum survey_ou
     probe_access(s, v, outcome, on_agent_access);
 }
 
-static void on_session(struct http_call *c, int err)
+static void on_session(struct agent_survey *s, struct visit *v, int err)
 {
-    struct agent_survey *s = c->data;
-    struct visit *v = (struct visit *)c;
-    if (s->is_closing) return;
-
     /* Only a timeout is worth another attempt. */
-    if (!err) agent_facts_read_session(&v->facts, c->status, c->ret_body);
-    v->call.n_headers--; /* probe_access() takes any header for a login */
+    if (!err) agent_facts_read_session(&v->facts, v->call.status, v->call.ret_body);
     finish_visit(s, v, err == ERR_TIMEOUT ? SURVEY_UNREACHABLE : SURVEY_READ);
 }
 
@@ -300,35 +286,28 @@ static void ask_about_sessions(struct agent_survey *s, struct visit *v, enum sur
         return;
     }
 
-    prepare_request(s, v, "/api/v1", on_session);
-    if (v->call.n_headers) v->headers[0] = v->call.headers[0];
-    v->headers[v->call.n_headers++] = (struct http_header){ STR("Content-Type"), STR("application/json") };
-    v->call.headers = v->headers;
-    v->call.method = "POST";
-    v->call.body = STR(AGENT_FACTS_SESSION);
-    if (!send_prepared(s, v)) finish_visit(s, v, SURVEY_UNREACHABLE);
+    const struct http_header *login = agents_login(s->agents);
+    uint32_t n = 0;
+    if (login) v->headers[n++] = *login;
+    v->headers[n++] = (struct http_header){ STR("Content-Type"), STR("application/json") };
+    struct http_call call = {
+        .method = "POST", .target = "/api/v1", .headers = v->headers, .n_headers = n, .body = STR(AGENT_FACTS_SESSION)
+    };
+    if (!send_call(s, v, call, on_session)) finish_visit(s, v, SURVEY_UNREACHABLE);
 }
 
-static void on_processes(struct http_call *c, int err)
+static void on_processes(struct agent_survey *s, struct visit *v, int err)
 {
-    struct agent_survey *s = c->data;
-    struct visit *v = (struct visit *)c;
-    if (s->is_closing) return;
-
     /* An operator may have disabled this endpoint. Only a timeout is worth another attempt. */
-    enum survey_outcome outcome = outcome_of(c, err);
-    if (outcome == SURVEY_READ) agent_facts_read_processes(&v->facts, c->ret_body);
+    enum survey_outcome outcome = outcome_of(&v->call, err);
+    if (outcome == SURVEY_READ) agent_facts_read_processes(&v->facts, v->call.ret_body);
     ask_about_sessions(s, v, outcome == SURVEY_UNREACHABLE ? SURVEY_UNREACHABLE : SURVEY_READ);
 }
 
-static void on_agent_flags(struct http_call *c, int err)
+static void on_agent_flags(struct agent_survey *s, struct visit *v, int err)
 {
-    struct agent_survey *s = c->data;
-    struct visit *v = (struct visit *)c;
-    if (s->is_closing) return;
-
-    enum survey_outcome outcome = outcome_of(c, err);
-    if (outcome == SURVEY_READ && !agent_facts_read_flags(&v->facts, c->ret_body)) outcome = SURVEY_MALFORMED;
+    enum survey_outcome outcome = outcome_of(&v->call, err);
+    if (outcome == SURVEY_READ && !agent_facts_read_flags(&v->facts, v->call.ret_body)) outcome = SURVEY_MALFORMED;
     if (outcome != SURVEY_READ || !agent_facts_depend_on_cgroups(&v->facts))
         ask_about_sessions(s, v, outcome);
     else if (!send_request(s, v, "/__processes__", on_processes))
@@ -361,7 +340,7 @@ static void visit_agents(struct agent_survey *s)
     }
 
     if (is_waiting)
-        uv_timer_start(&s->timer, on_timer, TICK_MS, 0);
+        uv_timer_start(s->timer, on_timer, TICK_MS, 0);
     else
         complete_survey(s);
 }
@@ -461,13 +440,10 @@ static void finish_master(struct agent_survey *s, enum survey_outcome outcome)
         ask_for_list(s);
 }
 
-static void on_master_flags(struct http_call *c, int err)
+static void on_master_flags(struct agent_survey *s, struct visit *v, int err)
 {
-    struct agent_survey *s = c->data;
-    if (s->is_closing) return;
-
-    enum survey_outcome outcome = outcome_of(c, err);
-    if (outcome == SURVEY_READ) s->results.master_problem = master_flags_problem(c->ret_body, &s->c.framework);
+    enum survey_outcome outcome = outcome_of(&v->call, err);
+    if (outcome == SURVEY_READ) s->results.master_problem = master_flags_problem(v->call.ret_body, &s->c.framework);
     finish_master(s, outcome);
 }
 
@@ -494,32 +470,26 @@ static struct agent_facts read_version(struct str response, const char **ret_dea
 
 /* One report has the volumes of all agents of mesos-local. Ignore that the trimmer is down, since it starts with the
  * first task, and how full the disk of a trial is, which is the user's own. */
-static void on_local_report(struct http_call *c, int err)
+static void on_local_report(struct agent_survey *s, struct visit *v, int err)
 {
-    struct agent_survey *s = c->data;
-    if (s->is_closing) return;
-
     struct output_status *report = &s->results.master.report;
-    if (!err) read_report(s, report, c);
+    if (!err) read_report(s, report, &v->call);
     if (!s->results.master.facts.server_features) report->blocks_percent = report->inodes_percent = 0;
     if (report->state != OUTPUT_UNABLE) report->state = OUTPUT_BOUNDED;
     finish_master(s, SURVEY_READ);
 }
 
-static void on_master_version(struct http_call *c, int err)
+static void on_master_version(struct agent_survey *s, struct visit *v, int err)
 {
-    struct agent_survey *s = c->data;
-    if (s->is_closing) return;
-
-    enum survey_outcome outcome = outcome_of(c, err);
-    if (outcome == SURVEY_READ) s->results.master.facts = read_version(c->ret_body, &s->results.dead_service);
+    enum survey_outcome outcome = outcome_of(&v->call, err);
+    if (outcome == SURVEY_READ) s->results.master.facts = read_version(v->call.ret_body, &s->results.dead_service);
     if (outcome == SURVEY_READ && s->results.master.facts.program == PROGRAM_LOCAL &&
-        send_request(s, &s->visits[0], MACHINE_REPORT_WITH_VOLUMES_TARGET, on_local_report))
+        send_request(s, v, MACHINE_REPORT_WITH_VOLUMES_TARGET, on_local_report))
         return;
 
     if (outcome == SURVEY_UNREACHABLE || s->results.master.facts.program == PROGRAM_LOCAL)
         finish_master(s, outcome);
-    else if (!send_request(s, &s->visits[0], "/master/flags", on_master_flags))
+    else if (!send_request(s, v, "/master/flags", on_master_flags))
         finish_master(s, SURVEY_UNREACHABLE);
 }
 
@@ -555,14 +525,10 @@ void survey_set_master(struct agent_survey *s, const char *pid)
     struct str address = str_c(pid ? pid : "");
     (void)str_cut(&address, '@');
     (void)snprintf(s->results.master_address, sizeof(s->results.master_address), "%.*s", STR_ARG(address));
-    (void)snprintf(s->master_ip, sizeof(s->master_ip), "%.*s", (int)strcspn(s->results.master_address, ":"),
-                   s->results.master_address);
-    const char *colon = strchr(s->results.master_address, ':');
-    s->master_port = colon ? (uint16_t)strtoul(colon + 1, NULL, 10) : 0;
     agents_set_master(s->agents, pid);
 
     s->pause_ms = FIRST_PAUSE_MS;
-    if (s->stage == STAGE_IDLE && !s->is_closing) start_timer(s);
+    if (s->stage == STAGE_IDLE) start_timer(s);
 }
 
 void survey_watch_volumes(struct agent_survey *s)
@@ -570,13 +536,13 @@ void survey_watch_volumes(struct agent_survey *s)
     if (s->watches_volumes) return;
     s->watches_volumes = true;
     s->pause_ms = FIRST_PAUSE_MS;
-    if (s->stage == STAGE_IDLE && !s->is_closing) start_timer(s);
+    if (s->stage == STAGE_IDLE) start_timer(s);
 }
 
 uint64_t survey_request(struct agent_survey *s)
 {
     s->is_requested = true;
-    if (s->stage == STAGE_IDLE && !s->is_closing) start_timer(s);
+    if (s->stage == STAGE_IDLE) start_timer(s);
     return s->started + 1;
 }
 
@@ -603,41 +569,24 @@ struct agent_survey *survey_new(const struct survey_config *c)
     s->c = *c;
     s->agents = agents_new(c->loop, c->tls);
     agents_set_logins(s->agents, c->master_login, c->agent_login);
-    s->master_login = (struct http_header){ STR("Authorization"), c->master_login };
     s->pause_ms = FIRST_PAUSE_MS;
     if (uv_interface_addresses(&s->interfaces, &s->n_interfaces) != 0) s->n_interfaces = 0;
 
-    int err = http_client_new(c->loop, &s->client);
+    int err = c->tls ? tls_new(&(struct tls_config){ .ciphers = "ALL" }, &s->anonymous_tls, &(struct buf){ 0 }) : 0;
     assert(err == 0);
-    if (c->tls) err = tls_new(&(struct tls_config){ .ciphers = "ALL" }, &s->anonymous_tls, &(struct buf){ 0 });
-    assert(err == 0);
-    uv_timer_init(c->loop, &s->timer);
-    s->timer.data = s;
+    s->timer = loop_timer_new(c->loop, s);
     return s;
 }
 
-static void on_part_closed(void *survey)
+void survey_close(struct agent_survey *s)
 {
-    struct agent_survey *s = survey;
-    if (--s->open_parts) return;
+    s->is_closing = true;
+    agents_close(s->agents);
+    loop_handle_free(s->timer);
 
     uv_free_interface_addresses(s->interfaces, s->n_interfaces);
     release_list(s);
     tls_free(s->anonymous_tls);
     machine_report_release(&s->results.master.report);
     free(s);
-}
-
-static void on_timer_closed(uv_handle_t *timer)
-{
-    on_part_closed(timer->data);
-}
-
-void survey_close(struct agent_survey *s)
-{
-    s->is_closing = true;
-    s->open_parts = 2;
-    agents_close(s->agents);
-    http_client_close(s->client, on_part_closed, s);
-    uv_close((uv_handle_t *)&s->timer, on_timer_closed);
 }

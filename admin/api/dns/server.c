@@ -5,6 +5,7 @@
 #include "net/channel.h"
 #include "net/datagram.h"
 #include "net/descriptors.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -32,8 +33,8 @@ struct dns_server {
     struct connection *connections; /* the one that was served longest ago first */
     struct connection *ready;       /* those with a complete query and no write in progress */
     uint32_t n_connections;
-    uv_idle_t work; /* active while a connection is ready */
-    uv_timer_t sweep;
+    uv_idle_t *work; /* active while a connection is ready */
+    uv_timer_t *sweep;
     unsigned open_handles; /* the server is freed with the last */
     struct stat *connections_stat, *evicted_stat;
 };
@@ -89,7 +90,7 @@ static void advance(struct connection *c)
     } else if (has_query) {
         c->is_ready = true;
         DL_APPEND2(s->ready, c, ready_prev, ready_next);
-        (void)uv_idle_start(&s->work, serve_ready_connections);
+        (void)uv_idle_start(s->work, serve_ready_connections);
     }
 }
 
@@ -193,11 +194,11 @@ static void close_idle_connections(uv_timer_t *t)
 
 static int open_at_port(struct dns_server *s, const char *ip, uint16_t port)
 {
-    s->work.data = s->sweep.data = s->listener.data = s;
-    s->open_handles = 3;
-    (void)uv_idle_init(s->loop, &s->work);
-    (void)uv_timer_init(s->loop, &s->sweep);
-    (void)uv_timer_start(&s->sweep, close_idle_connections, SWEEP_MS, SWEEP_MS);
+    s->listener.data = s;
+    s->open_handles = 1;
+    s->work = loop_idle_new(s->loop, s);
+    s->sweep = loop_timer_new(s->loop, s);
+    (void)uv_timer_start(s->sweep, close_idle_connections, SWEEP_MS, SWEEP_MS);
 
     struct datagram_config c = { .loop = s->loop,
                                  .max_bytes = LIMIT_DNS_UDP_BYTES,
@@ -232,11 +233,6 @@ uint16_t dns_server_port(const struct dns_server *s)
     return s->listener.port;
 }
 
-static void on_handle_closed(uv_handle_t *h)
-{
-    release_handle(h->data);
-}
-
 static void on_listener_closed(struct listener *l)
 {
     release_handle(l->data);
@@ -247,6 +243,6 @@ void dns_server_close(struct dns_server *s)
     while (s->connections) close_connection(s->connections);
     if (s->udp) datagram_close(s->udp);
     listener_close(&s->listener, on_listener_closed);
-    uv_close((uv_handle_t *)&s->work, on_handle_closed);
-    uv_close((uv_handle_t *)&s->sweep, on_handle_closed);
+    loop_handle_free(s->work);
+    loop_handle_free(s->sweep);
 }

@@ -6,6 +6,7 @@
 #include "core/store/feature_records.h"
 #include "core/store/store.h"
 #include "core/thrift/job_key.h"
+#include "net/handles.h"
 #include "net/http_post.h"
 
 #include <assert.h>
@@ -43,7 +44,7 @@ struct receiver {
 struct notifier {
     struct notifier_config c;
     struct http_poster *poster;
-    uv_timer_t timer;
+    uv_timer_t *timer;
     struct receiver *receivers[LIMIT_NOTIFY_RECEIVERS];
     uint32_t n_receivers;
     uint64_t n_turns, n_posts;
@@ -357,7 +358,7 @@ void notifier_configure(struct notifier *n, const struct notify_settings *settin
     }
     free_receivers(n);
     for (; n->n_receivers < settings->n; n->n_receivers++) n->receivers[n->n_receivers] = next[n->n_receivers];
-    uv_timer_start(&n->timer, on_turn, 0, settings->n ? ROUND_MS / settings->n : ROUND_MS);
+    uv_timer_start(n->timer, on_turn, 0, settings->n ? ROUND_MS / settings->n : ROUND_MS);
 }
 
 uint32_t notifier_receivers(const struct notifier *n)
@@ -372,20 +373,8 @@ struct notifier *notifier_new(const struct notifier_config *c)
     n->poster = http_poster_new(c->loop, c->tls);
     n->delivered = stats_int(c->stats, "notifications_delivered");
     n->failed = stats_int(c->stats, "notifications_failed");
-    uv_timer_init(c->loop, &n->timer);
-    n->timer.data = n;
+    n->timer = loop_timer_new(c->loop, n);
     return n;
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-    free(h->data);
-}
-
-static void on_poster_closed(void *notifier)
-{
-    struct notifier *n = notifier;
-    uv_close((uv_handle_t *)&n->timer, on_timer_closed);
 }
 
 void notifier_close(struct notifier *n)
@@ -393,7 +382,8 @@ void notifier_close(struct notifier *n)
     if (!n) return;
     if (n->test.cb) n->test.cb(NULL, n->test.arg);
     arena_release(&n->test.arena);
-    uv_timer_stop(&n->timer);
+    loop_handle_free(n->timer);
     free_receivers(n);
-    http_poster_close(n->poster, on_poster_closed, n);
+    http_poster_close(n->poster);
+    free(n);
 }

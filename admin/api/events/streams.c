@@ -1,7 +1,9 @@
 #include "admin/api/events/streams.h"
 
 #include "admin/api/events/filter.h"
+#include "admin/api/rpc/exchange.h"
 #include "core/base/text.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -40,13 +42,12 @@ struct streams {
     size_t work;         /* in this pass of the loop, in bytes */
     bool more;           /* a client has not got everything, or news came during the round */
     uint64_t round_ms;   /* when the last round began */
-    uv_timer_t round, tick;
-    uv_idle_t slice;
+    uv_timer_t *round, *tick;
+    uv_idle_t *slice;
     struct buf leader; /* who leads: members of a JSON object */
     unsigned version;
     bool leads;
     struct stat *clients_stat, *events_stat, *resets;
-    unsigned handles;
 };
 
 /* ---------------- what clients get ---------------- */
@@ -158,14 +159,13 @@ static void on_round(uv_timer_t *t);
 
 static void plan_round(struct streams *s)
 {
-    if (uv_is_closing((uv_handle_t *)&s->round)) return;
-    if (uv_is_active((uv_handle_t *)&s->slice)) {
+    if (uv_is_active((uv_handle_t *)s->slice)) {
         s->more = true;
         return;
     }
-    if (uv_is_active((uv_handle_t *)&s->round)) return;
+    if (uv_is_active((uv_handle_t *)s->round)) return;
     uint64_t now = uv_now(s->c.loop), due = s->round_ms + ROUND_MS;
-    uv_timer_start(&s->round, on_round, due > now ? due - now : 0, 0);
+    uv_timer_start(s->round, on_round, due > now ? due - now : 0, 0);
 }
 
 static void on_slice(uv_idle_t *h)
@@ -188,7 +188,7 @@ static void on_round(uv_timer_t *t)
     s->round_ms = uv_now(s->c.loop);
     s->turn = s->clients;
     s->more = false;
-    uv_idle_start(&s->slice, on_slice);
+    uv_idle_start(s->slice, on_slice);
 }
 
 static void on_news(void *arg)
@@ -216,12 +216,6 @@ static void on_tick(uv_timer_t *t)
 
 /* ---------------- clients ---------------- */
 
-/* An id that nobody can have written is as good as one that is too old. */
-static void resume(struct client *c, struct str id)
-{
-    c->must_reset = !event_id_parse(id, &c->seen);
-}
-
 /* Goes back to the newest n events that match. */
 static void rewind_by(struct streams *s, struct client *c, int64_t n)
 {
@@ -236,27 +230,17 @@ static void rewind_by(struct streams *s, struct client *c, int64_t n)
 static void find_start(struct streams *s, struct client *c)
 {
     struct str last = http_request_header(c->request, "Last-Event-ID");
-    struct buf text = { 0 };
+    struct arena a = { 0 };
     int64_t n;
-    c->seen = events_newest(s->c.events);
-    if (last.n) {
-        resume(c, last);
-    } else if (query_param(c->request->query, "lastEventId", &text) == 0) {
-        resume(c, (struct str){ (const char *)text.data, (uint32_t)text.len });
-    } else if (query_param(c->request->query, "recent", &text) == 0 &&
-               text_parse_i64((struct str){ (const char *)text.data, (uint32_t)text.len }, &n)) {
-        rewind_by(s, c, n < LIMIT_EVENT_RECENT ? n : LIMIT_EVENT_RECENT);
-    }
-    buf_release(&text);
-}
+    if (!last.n) last = query_value(c->request->query, "lastEventId", &a);
 
-static void refuse(struct http_request *r, int status, const char *why)
-{
-    struct buf body = { 0 };
-    buf_adds(&body, "{\"error\":");
-    text_json_string(&body, str_c(why), false);
-    buf_addc(&body, '}');
-    http_respond_buf(r, status, "application/json", NULL, 0, &body);
+    /* An id that nobody can have written is as good as one that is too old. */
+    c->seen = events_newest(s->c.events);
+    if (last.p)
+        c->must_reset = !event_id_parse(last, &c->seen);
+    else if (text_parse_i64(query_value(c->request->query, "recent", &a), &n))
+        rewind_by(s, c, n < LIMIT_EVENT_RECENT ? n : LIMIT_EVENT_RECENT);
+    arena_release(&a);
 }
 
 static void begin(struct streams *s, struct client *c, const struct http_header *headers, uint32_t n_headers)
@@ -277,14 +261,14 @@ static void begin(struct streams *s, struct client *c, const struct http_header 
 void streams_serve(struct streams *s, struct http_request *r, const struct http_header *headers, uint32_t n_headers)
 {
     if (HASH_COUNT(s->by_request) >= LIMIT_EVENT_STREAMS) {
-        refuse(r, 503, "Too many clients are subscribed to events");
+        exchange_reply_error(r, 503, "Too many clients are subscribed to events");
         return;
     }
     struct client *c = xcalloc(1, sizeof(*c));
     c->request = r;
     const char *mistake = event_filter_read(r->query, &c->filter);
     if (mistake) {
-        refuse(r, 400, mistake);
+        exchange_reply_error(r, 400, mistake);
         client_free(c);
         return;
     }
@@ -326,11 +310,10 @@ struct streams *streams_new(const struct streams_config *c)
     struct streams *s = xcalloc(1, sizeof(*s));
     s->c = *c;
     if (!s->c.heartbeat_ms) s->c.heartbeat_ms = HEARTBEAT_MS;
-    uv_timer_init(c->loop, &s->round);
-    uv_timer_init(c->loop, &s->tick);
-    uv_idle_init(c->loop, &s->slice);
-    s->round.data = s->tick.data = s->slice.data = s;
-    uv_timer_start(&s->tick, on_tick, TICK_MS, TICK_MS);
+    s->round = loop_timer_new(c->loop, s);
+    s->tick = loop_timer_new(c->loop, s);
+    s->slice = loop_idle_new(c->loop, s);
+    uv_timer_start(s->tick, on_tick, TICK_MS, TICK_MS);
     s->clients_stat = stats_int(c->stats, "event_streams");
     s->events_stat = stats_int(c->stats, "event_streams_events_sent");
     s->resets = stats_int(c->stats, "event_streams_resets");
@@ -338,20 +321,13 @@ struct streams *streams_new(const struct streams_config *c)
     return s;
 }
 
-static void on_closed(uv_handle_t *h)
-{
-    struct streams *s = h->data;
-    if (--s->handles) return;
-    buf_release(&s->leader);
-    free(s);
-}
-
 void streams_close(struct streams *s)
 {
     assert(!s->clients);
-    s->handles = 3;
     events_listen(s->c.events, NULL, NULL);
-    uv_close((uv_handle_t *)&s->round, on_closed);
-    uv_close((uv_handle_t *)&s->tick, on_closed);
-    uv_close((uv_handle_t *)&s->slice, on_closed);
+    loop_handle_free(s->round);
+    loop_handle_free(s->tick);
+    loop_handle_free(s->slice);
+    buf_release(&s->leader);
+    free(s);
 }

@@ -4,6 +4,7 @@
 #include "core/base/logline.h"
 #include "core/store/task.h"
 #include "core/thrift/thrift.h"
+#include "net/handles.h"
 #include "net/http_post.h"
 
 #include <assert.h>
@@ -17,7 +18,7 @@
 
 struct post {
     struct webhook *webhook;
-    uv_timer_t timer; /* until the next try */
+    uv_timer_t *timer; /* until the next try */
     struct buf body;
     unsigned tries; /* so far; 0: the post is free */
 };
@@ -28,9 +29,8 @@ struct webhook {
     struct http_poster *poster;
     struct event_id at; /* the last event that was looked at */
     struct post posts[LIMIT_WEBHOOK_POSTS];
-    uv_timer_t more; /* there are more events to look at */
+    uv_timer_t *more; /* there are more events to look at */
     struct stat *attempts, *success, *errors, *user_errors, *dropped;
-    unsigned handles;
 };
 
 /* ---------------- the body ---------------- */
@@ -99,7 +99,7 @@ static void on_answer(const struct http_post *post, int err, int status, struct 
         end_post(p);
     } else {
         uint64_t first = w->c.retry_ms ? w->c.retry_ms : RETRY_MS;
-        uv_timer_start(&p->timer, on_retry, first << (p->tries - 1), 0);
+        uv_timer_start(p->timer, on_retry, first << (p->tries - 1), 0);
     }
 }
 
@@ -148,11 +148,10 @@ static void on_more(uv_timer_t *t)
 static void look(struct webhook *w)
 {
     struct post *p;
-    if (!w->store || uv_is_closing((uv_handle_t *)&w->more)) return;
     uint32_t n = events_count(w->c.events), i = events_after(w->c.events, w->at);
     for (int looks = 0; i < n && (p = free_post(w)); i++) {
         if (looks++ == LOOKS) {
-            uv_timer_start(&w->more, on_more, 1, 0);
+            uv_timer_start(w->more, on_more, 1, 0);
             return;
         }
         const struct event *e = events_at(w->c.events, i);
@@ -175,23 +174,16 @@ static void on_published(void *arg)
 
 /* ---------------- start and end ---------------- */
 
-static void init_timer(struct webhook *w, uv_timer_t *t, void *data)
-{
-    uv_timer_init(w->c.loop, t);
-    t->data = data;
-    w->handles++;
-}
-
 struct webhook *webhook_new(const struct webhook_config *c)
 {
     struct webhook *w = xcalloc(1, sizeof(*w));
     w->c = *c;
     assert(c->settings->n_headers <= LIMIT_WEBHOOK_HEADERS);
     w->poster = http_poster_new(c->loop, c->tls);
-    init_timer(w, &w->more, w);
+    w->more = loop_timer_new(c->loop, w);
     for (int i = 0; i < LIMIT_WEBHOOK_POSTS; i++) {
         w->posts[i].webhook = w;
-        init_timer(w, &w->posts[i].timer, &w->posts[i]);
+        w->posts[i].timer = loop_timer_new(c->loop, &w->posts[i]);
     }
     w->attempts = stats_int(c->stats, "webhooks_attempts");
     w->success = stats_int(c->stats, "webhooks_success");
@@ -208,25 +200,14 @@ void webhook_start(struct webhook *w, const struct store *store)
     events_on_published(w->c.events, on_published, w);
 }
 
-static void on_poster_closed(void *arg)
-{
-    struct webhook *w = arg;
-    for (int i = 0; i < LIMIT_WEBHOOK_POSTS; i++) buf_release(&w->posts[i].body);
-    free(w);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-    struct webhook *w = h->data;
-    if (--w->handles == 0) http_poster_close(w->poster, on_poster_closed, w);
-}
-
 void webhook_close(struct webhook *w)
 {
     events_on_published(w->c.events, NULL, NULL);
-    uv_close((uv_handle_t *)&w->more, on_timer_closed);
+    http_poster_close(w->poster);
+    loop_handle_free(w->more);
     for (int i = 0; i < LIMIT_WEBHOOK_POSTS; i++) {
-        w->posts[i].timer.data = w;
-        uv_close((uv_handle_t *)&w->posts[i].timer, on_timer_closed);
+        loop_handle_free(w->posts[i].timer);
+        buf_release(&w->posts[i].body);
     }
+    free(w);
 }

@@ -1,7 +1,5 @@
 #include "admin/api/http/access.h"
 
-#include "core/json/write.h"
-
 enum auth_verdict access_check_read(struct auth *a, struct str user, const struct route *route, struct denial *why)
 {
     if (route->traits & PUBLIC) return AUTH_ALLOWED;
@@ -12,9 +10,7 @@ static bool deny_page(struct page *p, struct denial *why)
 {
     p->status = 403;
     p->content_type = TYPE_JSON;
-    json_begin_object(p->out);
-    json_add_string_field(p->out, "error", str_c(buf_cstr(&why->message)));
-    json_end_object(p->out);
+    exchange_write_error(buf_cstr(&why->message), p->out);
     denial_attach(why, p->request);
     denial_release(why);
     return false;

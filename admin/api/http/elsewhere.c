@@ -1,44 +1,38 @@
 #include "admin/api/http/elsewhere.h"
 
-#include "admin/server/cluster/schedulers.h"
 #include "core/base/origin.h"
 
 #include "build_info.h"
+#include "core/json/write.h"
 
-static void add_origins(const struct zk_endpoint *e, struct buf *out)
+/* Appends the origins of the first n of the other schedulers, each after a blank. */
+static void add_origins(const struct lead *lead, uint32_t n, bool only_https, struct buf *out)
 {
-    buf_addc(out, ' ');
-    origin_write(out, "http", e->host, e->port);
-    if (!e->https_port) return;
-    buf_addc(out, ' ');
-    origin_write(out, "https", e->host, e->https_port);
+    for (uint32_t i = 0; i < n; i++) {
+        const struct zk_endpoint *e = &lead_others(lead)->v[i];
+        if (!only_https) {
+            buf_addc(out, ' ');
+            origin_write(out, "http", e->host, e->port);
+        }
+        if (e->https_port) {
+            buf_addc(out, ' ');
+            origin_write(out, "https", e->host, e->https_port);
+        }
+    }
 }
 
-void elsewhere_write(const struct lead *lead, struct buf *out)
+void elsewhere_write(const struct lead *lead, bool only_https, struct buf *out)
 {
-    const struct schedulers_list *l = lead ? lead_others(lead) : NULL;
-    for (uint32_t i = 0; l && i < l->n_present; i++) add_origins(&l->v[i], out);
+    if (lead) add_origins(lead, lead_others(lead)->n_present, only_https, out);
 }
 
-static const char *next_word(struct buf *words, char **rest)
-{
-    if (!*rest) buf_cstr(words);
-    return strtok_r(*rest ? NULL : (char *)words->data, " ", rest);
-}
-
-/* The addresses have no characters that JSON escapes (see zk_service_read). */
 void elsewhere_write_json(const struct lead *lead, bool only_https, struct buf *out)
 {
     struct buf origins = { 0 };
-    elsewhere_write(lead, &origins);
-    char *rest = NULL;
-    const char *comma = "";
+    elsewhere_write(lead, only_https, &origins);
     buf_addc(out, '[');
-    for (const char *w; (w = next_word(&origins, &rest));) {
-        if (only_https && !str_has_prefix(str_c(w), "https:")) continue;
-        buf_addf(out, "%s\"%s\"", comma, w);
-        comma = ",";
-    }
+    for (struct str rest = str_trim(str_c(buf_cstr(&origins))); rest.n;)
+        json_add_string_element(out, str_cut(&rest, ' '));
     buf_addc(out, ']');
     buf_release(&origins);
 }
@@ -47,26 +41,20 @@ void elsewhere_tell_client(const struct lead *lead, bool only_https, struct http
 {
     if (!str_has_prefix(http_request_header(r, "User-Agent"), "aurora")) return;
     http_add_header(r, RELEASE_HEADER, STR(BUILD_VERSION));
-    if (!lead) return;
 
-    struct buf origins = { 0 }, header = { 0 };
-    elsewhere_write(lead, &origins);
-    char *rest = NULL;
-    for (const char *w; (w = next_word(&origins, &rest));)
-        if (!only_https || str_has_prefix(str_c(w), "https:")) buf_addf(&header, "%s%s", header.len ? " " : "", w);
-    if (header.len) http_add_header(r, SCHEDULERS_HEADER, str_c(buf_cstr(&header)));
+    struct buf origins = { 0 };
+    elsewhere_write(lead, only_https, &origins);
+    if (origins.len) http_add_header(r, SCHEDULERS_HEADER, str_trim(str_c(buf_cstr(&origins))));
     buf_release(&origins);
-    buf_release(&header);
 }
 
 bool elsewhere_is(const struct lead *lead, struct str origin)
 {
-    const struct schedulers_list *l = lead && origin.n ? lead_others(lead) : NULL;
+    if (!lead || !origin.n) return false;
     struct buf origins = { 0 };
-    for (uint32_t i = 0; l && i < l->n; i++) add_origins(&l->v[i], &origins);
-    char *rest = NULL;
-    const char *w;
-    while ((w = next_word(&origins, &rest)) && !str_eq(str_c(w), origin)) continue;
+    add_origins(lead, lead_others(lead)->n, false, &origins);
+    bool found = false;
+    for (struct str rest = str_c(buf_cstr(&origins)); rest.n && !found;) found = str_eq(str_cut(&rest, ' '), origin);
     buf_release(&origins);
-    return w != NULL;
+    return found;
 }

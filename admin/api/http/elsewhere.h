@@ -9,7 +9,7 @@
 /* lead may be NULL: there are no others. */
 
 /* Appends " http://host:port" for each of the other schedulers, and " https://host:port" if it has -https_port. */
-void elsewhere_write(const struct lead *lead, struct buf *out);
+void elsewhere_write(const struct lead *lead, bool only_https, struct buf *out);
 /* The same as a JSON array. Clients send their password to these. */
 void elsewhere_write_json(const struct lead *lead, bool only_https, struct buf *out);
 /* Names them, and this scheduler's release, in the response if the request is from `aurora`, which goes on there

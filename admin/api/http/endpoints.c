@@ -190,7 +190,7 @@ static void serve_asset(struct page *p, struct str name, const char *others)
 void page_ui(struct page *p)
 {
     struct buf others = { 0 };
-    elsewhere_write(p->view->lead, &others);
+    elsewhere_write(p->view->lead, false, &others);
     serve_asset(p, STR("index.html"), buf_cstr(&others));
     buf_release(&others);
 }
@@ -217,26 +217,15 @@ void page_login(struct page *p)
 
 void html_escape(struct str s, struct buf *out)
 {
+    static const char *const entities[UINT8_MAX + 1] = {
+        ['<'] = "&lt;", ['>'] = "&gt;", ['&'] = "&amp;", ['"'] = "&quot;", ['\''] = "&#39;",
+    };
     for (uint32_t i = 0; i < s.n; i++) {
-        switch (s.p[i]) {
-        case '<':
-            buf_adds(out, "&lt;");
-            break;
-        case '>':
-            buf_adds(out, "&gt;");
-            break;
-        case '&':
-            buf_adds(out, "&amp;");
-            break;
-        case '"':
-            buf_adds(out, "&quot;");
-            break;
-        case '\'':
-            buf_adds(out, "&#39;");
-            break;
-        default:
+        const char *entity = entities[(uint8_t)s.p[i]];
+        if (entity)
+            buf_adds(out, entity);
+        else
             buf_addc(out, s.p[i]);
-        }
     }
 }
 

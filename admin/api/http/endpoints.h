@@ -15,7 +15,9 @@ struct site {
     struct site_config c;
     struct gate *gate;
     struct page_queue queue;
-    struct task_downloads *task_downloads; /* NULL before the first */
+    struct sandbox sandbox;
+    struct job_usages job_usages;
+    struct task_downloads *task_downloads; /* NULL before the first; one allocation */
     struct relay *relays;
 };
 
@@ -137,8 +139,6 @@ void page_metrics(struct page *p);
 void page_targets(struct page *p);
 /* ---- endpoints_taskfiles.c ---- */
 void page_taskfiles(struct page *p);
-/* After the loop has ended. */
-void task_downloads_free(struct task_downloads *all);
 /* ---- endpoints_sandbox.c ---- */
 void page_output(struct page *p);
 void page_files(struct page *p);
@@ -146,8 +146,6 @@ void page_download(struct page *p);
 void page_usage(struct page *p);
 void page_job_usage(struct page *p);
 void page_machine(struct page *p);
-/* A decoded parameter of the query, in the arena, or unset. */
-struct str page_param(const struct page *p, const char *name, struct arena *a);
 /* A parameter that is a number from 0, cut to max. */
 int64_t page_number(const struct page *p, const char *name, int64_t otherwise, int64_t max);
 /* ---- endpoints_transfer.c ---- */

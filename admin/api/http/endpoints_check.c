@@ -32,14 +32,14 @@ static uint32_t disabled_features(const struct page *p)
     if (!c->has_mesos_role) disabled |= feature_bit(FEATURE_DATA);
     if (!c->allow_container_volumes) disabled |= feature_bit(FEATURE_VOLUMES);
     if (!c->allow_docker) disabled |= feature_bit(FEATURE_DOCKER);
-    if (!p->site->c.enable_exec) disabled |= feature_bit(FEATURE_EXEC);
+    if (!flag_bool(p->site->c.flags, FLAG_enable_task_exec)) disabled |= feature_bit(FEATURE_EXEC);
     if (!c->dns_domain.p) disabled |= feature_bit(FEATURE_SHORT_NAMES);
     return disabled;
 }
 
 static struct str https_state(const struct page *p)
 {
-    if (p->site->c.require_https) return str_c("required");
+    if (flag_bool(p->site->c.flags, FLAG_require_https)) return str_c("required");
     return str_c(p->view->https_port ? "offered" : "off");
 }
 
@@ -105,11 +105,11 @@ static void write_schedulers(struct page *p)
     json_add_name(p->out, STR("leader"));
     page_release(p);
     json_add_name(p->out, STR("others"));
-    elsewhere_write_json(v->lead, p->site->c.require_https, p->out);
+    elsewhere_write_json(v->lead, flag_bool(p->site->c.flags, FLAG_require_https), p->out);
     group_status_write_voters(v->log, v->leadership, p->out);
     servers_write(&(struct servers){ census_results(v->census), v->peers, v->leadership, v->settings->hostname },
                   p->out);
-    json_add_string_field(p->out, "backups", str_c(p->site->c.has_backups ? "on" : "off"));
+    json_add_string_field(p->out, "backups", str_c(flag_text(p->site->c.flags, FLAG_backup_dir) ? "on" : "off"));
     json_add_bool_field(p->out, "registered", v->driver && driver_connected(v->driver));
 }
 

@@ -95,7 +95,9 @@ static const char *read_request(struct str body, struct arena *a, struct exec_re
 static const char *why_forbidden(const struct page *p)
 {
     if (!origin_may_write(p->request, (struct str){ 0 })) return "Web pages of other origins may not run commands";
-    return p->site->c.enable_exec ? NULL : "Commands in tasks are disabled. The scheduler needs -enable_task_exec";
+    return flag_bool(p->site->c.flags, FLAG_enable_task_exec)
+               ? NULL
+               : "Commands in tasks are disabled. The scheduler needs -enable_task_exec";
 }
 
 static void describe_request(const struct exec_request *r, struct arena *a, struct audit_entry *audit)
@@ -170,7 +172,7 @@ static int prepare_query(struct page *p, struct arena *a, struct exec_query *q, 
     q->agent_id = t->slave_id;
     q->framework_id = sched_framework_id(p->view->sched);
     q->mesos_task_id = place.mesos_task_id;
-    q->unix_user = task_place_user(&place, p->site->c.executor_user);
+    q->unix_user = task_place_user(&place, flag_str(p->site->c.flags, FLAG_executor_user));
     q->terminal = r.terminal;
     q->in_docker = place.plan->in_docker;
     return 0;
@@ -195,7 +197,7 @@ void page_exec(struct page *p)
     if (status == 401)
         gate_ask_login(s->gate, p->request, buf_cstr(&why));
     else if (status)
-        sandbox_refuse(p->request, status, buf_cstr(&why));
+        exchange_reply_error(p->request, status, buf_cstr(&why));
     else
         execs_start(s->c.execs, p->request, &q);
     buf_release(&why);
@@ -208,7 +210,7 @@ void page_exec_input(struct page *p)
     const char *forbidden = why_forbidden(p);
     p->taken = true;
     if (forbidden) {
-        sandbox_refuse(p->request, 403, forbidden);
+        exchange_reply_error(p->request, 403, forbidden);
         return;
     }
     if (auth_is_on(p->site->c.auth) && !p->user.p) {
@@ -217,7 +219,7 @@ void page_exec_input(struct page *p)
     }
 
     struct arena a = { 0 };
-    struct exec_input input = { .session = page_param(p, "session", &a),
+    struct exec_input input = { .session = query_value(p->request->query, "session", &a),
                                 .user = p->user,
                                 .resize = { (uint16_t)page_number(p, "rows", 0, UINT16_MAX),
                                             (uint16_t)page_number(p, "columns", DEFAULT_COLUMNS, UINT16_MAX) },

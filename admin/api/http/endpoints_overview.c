@@ -15,6 +15,7 @@
 #include "core/store/image.h"
 #include "core/store/operation_records.h"
 #include "core/store/task.h"
+#include "net/url.h"
 
 #include <stdlib.h>
 
@@ -516,7 +517,7 @@ void page_cluster(struct page *p)
 static int64_t number(const struct page *p, const char *name, int64_t otherwise)
 {
     struct arena a = { 0 };
-    (void)text_parse_i64(page_param(p, name, &a), &otherwise);
+    (void)text_parse_i64(query_value(p->request->query, name, &a), &otherwise);
     arena_release(&a);
     return otherwise;
 }

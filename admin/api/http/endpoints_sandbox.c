@@ -20,7 +20,7 @@
 
 static void refuse(struct page *p, int status, const char *why)
 {
-    sandbox_refuse(p->request, status, why);
+    exchange_reply_error(p->request, status, why);
     p->taken = true;
 }
 
@@ -61,20 +61,11 @@ static bool is_in_shared_directory(const struct launch_plan *plan, struct str pa
     return false;
 }
 
-struct str page_param(const struct page *p, const char *name, struct arena *a)
-{
-    struct buf text = { 0 };
-    struct str value = { 0 };
-    if (query_param(p->request->query, name, &text) == 0) value = buf_take(&text, a);
-    buf_release(&text);
-    return value;
-}
-
 int64_t page_number(const struct page *p, const char *name, int64_t otherwise, int64_t max)
 {
     struct arena a = { 0 };
     int64_t v;
-    bool ok = text_parse_i64(page_param(p, name, &a), &v) && v >= 0;
+    bool ok = text_parse_i64(query_value(p->request->query, name, &a), &v) && v >= 0;
     arena_release(&a);
     return !ok ? otherwise : v < max ? v : max;
 }
@@ -93,7 +84,8 @@ static struct ms_range life_of(const struct task *t, int64_t now_ms)
 static void serve_place(struct page *p, const struct task *t, struct str name, struct sandbox_query q, struct arena *a)
 {
     struct task_place place;
-    const char *error = task_place_find(t, page_param(p, "sidecar", a), p->view->settings->executors, a, &place);
+    const char *error =
+        task_place_find(t, query_value(p->request->query, "sidecar", a), p->view->settings->executors, a, &place);
     if (error) {
         refuse(p, 404, error);
         return;
@@ -138,15 +130,15 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
         q.not_found = "There is no such file. " SHARED_IS_HIDDEN;
         http_add_header(p->request, "Aurora-Note", STR(SHARED_IS_HIDDEN));
     }
-    sandbox_serve(p->site->c.sandbox, p->request, &q);
+    sandbox_serve(&p->site->sandbox, p->request, &q);
     p->taken = true;
 }
 
 static void serve(struct page *p, struct sandbox_query q, const char *file_param, bool needs_file)
 {
     struct arena a = { 0 };
-    struct str name = page_param(p, file_param, &a);
-    const struct task *t = store_task(sched_store(p->view->sched), page_param(p, "task", &a));
+    struct str name = query_value(p->request->query, file_param, &a);
+    const struct task *t = store_task(sched_store(p->view->sched), query_value(p->request->query, "task", &a));
     if (!t)
         refuse(p, 404, "There is no such task");
     else if (!t->slave_id.n)
@@ -212,7 +204,7 @@ void page_machine(struct page *p)
                                .host = known->list->v[0].host,
                                .path = str_c(reads_all_jobs ? "/monitor/machine?images=1" : "/monitor/machine"),
                                .not_found = unavailable };
-    sandbox_serve(p->site->c.sandbox, p->request, &q);
+    sandbox_serve(&p->site->sandbox, p->request, &q);
     p->taken = true;
 }
 
@@ -250,7 +242,7 @@ static void add_instances(const struct page *p, const struct job *j, int64_t num
 void page_job_usage(struct page *p)
 {
     struct usage_query q = { .client = auth_client(p->site->c.auth, p->request) };
-    struct str text = page_param(p, "job", &q.arena);
+    struct str text = query_value(p->request->query, "job", &q.arena);
     struct api_job_key key = { .role = str_cut(&text, '/') };
     key.environment = str_cut(&text, '/');
     key.name = text;
@@ -265,6 +257,6 @@ void page_job_usage(struct page *p)
         return;
     }
     add_instances(p, j, page_number(p, "from", 0, INT32_MAX), &q);
-    job_usages_serve(p->site->c.job_usages, p->request, &q);
+    job_usages_serve(&p->site->job_usages, p->request, &q);
     p->taken = true;
 }

@@ -44,7 +44,7 @@ static void write_page(struct page *p, const char *kind, struct str id, const st
     }
     buf_add(&data, &d, sizeof(const struct tdesc *));
     (void)tbinary_write(&data, d, obj); /* it was written to the log in the same way */
-    page_from_data(p, &data, write_dump);
+    page_from_pool(p, (struct pool_page){ .data = data, .write = write_dump });
 }
 
 void page_dump_task(struct page *p)

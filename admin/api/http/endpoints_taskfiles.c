@@ -80,7 +80,7 @@ static struct task_downloads *downloads_of(const struct page *p)
     if (!s->task_downloads) {
         struct task_downloads *all = s->task_downloads = xcalloc(1, sizeof(*all));
         all->secrets = (struct secret_files){ .loop = s->c.loop,
-                                              .directory = s->c.secrets_dir,
+                                              .directory = flag_text(s->c.flags, FLAG_secrets_dir),
                                               .keys = &p->view->settings->secret_keys,
                                               .sched = p->view->sched,
                                               .on_read = on_secrets,
@@ -91,9 +91,8 @@ static struct task_downloads *downloads_of(const struct page *p)
 
 static void refuse(struct page *p, int status, const char *text)
 {
-    p->status = status;
     p->content_type = TYPE_TEXT;
-    buf_adds(p->out, text);
+    page_refuse(p, status, text);
 }
 
 void page_taskfiles(struct page *p)
@@ -132,9 +131,4 @@ void page_taskfiles(struct page *p)
     } else {
         send_archive(d, which, (struct secret_list){ 0 }, (struct str){ 0 });
     }
-}
-
-void task_downloads_free(struct task_downloads *all)
-{
-    free(all);
 }

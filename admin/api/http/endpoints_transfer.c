@@ -9,6 +9,7 @@
 #include "mesos/transfer_launch.h"
 #include "net/dump_frame.h"
 #include "net/relay_end.h"
+#include "net/url.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>
@@ -158,7 +159,7 @@ static struct relay *relay_of(struct site *s, struct str id)
 static enum action read_action(const struct page *p, enum transfer_side side, struct arena *a)
 {
     static const char *const names[ACTIONS] = { "ping", "put", "get", "done", "fail" };
-    struct str name = page_param(p, "action", a);
+    struct str name = query_value(p->request->query, "action", a);
     enum action action = 0;
     while (action < ACTIONS && !str_eq(name, str_c(names[action]))) action++;
     return action == (side == SIDE_SENDER ? ACTION_GET : ACTION_PUT) ? ACTIONS : action;
@@ -199,7 +200,8 @@ static void serve_side(struct page *p, const struct api_volume_transfer *t, enum
     struct site *s = p->site;
     enum action action = read_action(p, which, a);
     if (action == ACTIONS) {
-        sandbox_refuse(p->request, 400, "The action must be ping, done, fail, and put or get as the side requires");
+        exchange_reply_error(p->request, 400,
+                             "The action must be ping, done, fail, and put or get as the side requires");
         return;
     }
     if (transfer_has_ended(t)) {
@@ -210,7 +212,7 @@ static void serve_side(struct page *p, const struct api_volume_transfer *t, enum
     /* A receiver could ask for pieces without reading them. */
     int status = action == ACTION_GET ? http_client_overdrawn(p->request) : 0;
     if (status) {
-        sandbox_refuse(p->request, status, "Too many responses are waiting to be read");
+        exchange_reply_error(p->request, status, "Too many responses are waiting to be read");
         return;
     }
 
@@ -272,19 +274,19 @@ static void serve_checker(struct page *p, const struct api_volume_transfer *t, s
 void page_transfer(struct page *p)
 {
     struct arena a = { 0 };
-    const struct api_volume_transfer *t = transfer_find(p->view->sched, page_param(p, "id", &a));
+    const struct api_volume_transfer *t = transfer_find(p->view->sched, query_value(p->request->query, "id", &a));
     enum transfer_side side = t && transfer_side_is_client(t, SIDE_SENDER) ? SIDE_SENDER : SIDE_RECEIVER;
     bool needs_login = auth_is_on(p->site->c.auth);
     p->taken = true;
 
     if (!origin_may_write(p->request, (struct str){ 0 }))
-        sandbox_refuse(p->request, 403, "Web pages of other origins may not transfer volumes");
+        exchange_reply_error(p->request, 403, "Web pages of other origins may not transfer volumes");
     else if (needs_login && !p->user.p)
         gate_ask_login(p->site->gate, p->request, "Authentication required.\n");
     else if (!t || t->offsite || !transfer_side_is_client(t, side))
-        sandbox_refuse(p->request, 404, "There is no such export or import");
+        exchange_reply_error(p->request, 404, "There is no such export or import");
     else if (needs_login && !str_eq(p->user, t->user))
-        sandbox_refuse(p->request, 403, "Another user has begun this transfer");
+        exchange_reply_error(p->request, 403, "Another user has begun this transfer");
     else
         serve_side(p, t, side, STR("client"), &a);
     arena_release(&a);
@@ -293,7 +295,7 @@ void page_transfer(struct page *p)
 void page_task_transfer(struct page *p)
 {
     struct arena a = { 0 };
-    const struct api_volume_transfer *t = transfer_find(p->view->sched, page_param(p, "id", &a));
+    const struct api_volume_transfer *t = transfer_find(p->view->sched, query_value(p->request->query, "id", &a));
     struct str key = store_files_key(sched_store(p->view->sched));
     struct str ticket = http_request_header(p->request, RELAY_TICKET_HEADER);
     p->taken = true;

@@ -67,7 +67,7 @@ static enum batch_result copy_list(struct batch_page *p)
 static enum batch_result copy_prometheus(struct batch_page *p)
 {
     struct list_page *l = (struct list_page *)p;
-    if (!l->prometheus) l->prometheus = metrics_writer_new(p->site->c.max_job_series);
+    if (!l->prometheus) l->prometheus = metrics_writer_new(flag_int(p->site->c.flags, FLAG_metrics_max_job_series));
     bool more = metrics_write(l->prometheus, p->site->c.stats, &l->cursor);
     l->pieces = metrics_pieces(l->prometheus, &l->n_pieces);
 
@@ -113,7 +113,7 @@ void page_vars_json(struct page *p)
 
 void page_metrics(struct page *p)
 {
-    size_t bytes = metrics_expected_bytes(p->site->c.stats, p->site->c.max_job_series);
+    size_t bytes = metrics_expected_bytes(p->site->c.stats, flag_int(p->site->c.flags, FLAG_metrics_max_job_series));
     page_from_batches(p, &new_list(copy_prometheus, bytes)->page);
 }
 

@@ -58,9 +58,3 @@ void page_from_pool(struct page *page, struct pool_page how)
         (struct batch_page){ .x.free = free_page, .bytes = held_bytes(p), .copy = copy_batch, .produce = produce_page };
     page_from_batches(page, &p->batches);
 }
-
-void page_from_data(struct page *p, struct buf *data, int (*write)(struct pool_page *p, struct buf *out))
-{
-    page_from_pool(p, (struct pool_page){ .data = *data, .write = write });
-    *data = (struct buf){ 0 };
-}

@@ -38,7 +38,5 @@ struct pool_page {
 
 /* What `out` has so far is the beginning of the page. `how` has write(), and `parts`, `data` or gather(). */
 void page_from_pool(struct page *p, struct pool_page how);
-/* Takes the data over. */
-void page_from_data(struct page *p, struct buf *data, int (*write)(struct pool_page *p, struct buf *out));
 
 #endif

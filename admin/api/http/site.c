@@ -19,6 +19,8 @@ struct site *site_new(const struct site_config *c)
 {
     struct site *s = xcalloc(1, sizeof(*s));
     s->c = *c;
+    s->sandbox = (struct sandbox){ .loop = c->loop, .agents = c->agents };
+    s->job_usages = (struct job_usages){ .loop = c->loop, .agents = c->agents };
     s->gate = gate_new(c->loop, c->auth, on_let_in, s);
     return s;
 }
@@ -27,7 +29,7 @@ void site_free(struct site *s)
 {
     if (!s) return;
     page_queue_release(&s->queue);
-    task_downloads_free(s->task_downloads);
+    free(s->task_downloads);
     relays_free(s);
     gate_free(s->gate);
     free(s);
@@ -113,23 +115,17 @@ bool page_charge(struct exchange *x, size_t bytes)
 struct redirection {
     struct exchange x; /* first */
     struct http_header header;
-    struct buf location;
+    char location[];
 };
-
-static void free_redirection(struct exchange *x)
-{
-    struct redirection *r = (struct redirection *)x;
-    buf_release(&r->location);
-    free(r);
-}
 
 static struct exchange *new_redirection(struct page *p)
 {
-    struct redirection *r = xcalloc(1, sizeof(*r));
-    r->location = p->location;
-    r->header = (struct http_header){ STR("Location"), { buf_cstr(&r->location), (uint32_t)r->location.len } };
-    r->x = (struct exchange){ .free = free_redirection, .headers = &r->header, .n_headers = 1 };
-    r->x.answer.status = p->status;
+    struct redirection *r = xcalloc(1, sizeof(*r) + p->location.len);
+    memcpy(r->location, p->location.data, p->location.len);
+    r->header = (struct http_header){ STR("Location"), { r->location, (uint32_t)p->location.len } };
+    r->x =
+        (struct exchange){ .answer.status = p->status, .free = exchange_free, .headers = &r->header, .n_headers = 1 };
+    buf_release(&p->location);
     exchange_begin(&r->x, p->request, p->site->c.loop);
     return &r->x;
 }
@@ -137,11 +133,8 @@ static struct exchange *new_redirection(struct page *p)
 /* Whether the method is in the list, which is that of an Allow header. */
 static bool allows(const struct route *route, struct str method)
 {
-    for (const char *at = route->methods; *at; at += strspn(at, ", ")) {
-        size_t n = strcspn(at, ", ");
-        if (n == method.n && memcmp(at, method.p, n) == 0) return !is(method, "OPTIONS");
-        at += n;
-    }
+    for (struct str rest = str_c(route->methods); rest.n;)
+        if (str_eq(str_trim(str_cut(&rest, ',')), method)) return !is(method, "OPTIONS");
     return false;
 }
 
@@ -206,8 +199,7 @@ static void answer_idle(struct site *s, const struct visit *v)
     struct http_request *r = v->request;
     const struct route *route = v->route;
     struct buf body = { 0 };
-    struct str path = str_c(route->path);
-    int status = route->idle ? 200 : cut_prefix(&path, "/api/v1/") ? 503 : 500; /* Aurora's pages say 500 */
+    int status = route->idle ? 200 : str_has_prefix(str_c(route->path), "/api/v1/") ? 503 : 500; /* as in Aurora */
     record(s, v, status);
     buf_adds(&body, route->idle ? route->idle : PAGE_NOT_READY);
     exchange_reply(r, status, route->idle ? route->content_type : TYPE_TEXT, &body, s->c.loop);
@@ -344,7 +336,7 @@ static bool redirect_to_leader(struct site *s, struct http_request *r, const str
                                const struct view *view)
 {
     return view->lead && endpoint_redirects(route, path) && !calls_accept_stale(r, path) &&
-           redirect_request(view->lead, s->c.loop, r, s->c.require_https);
+           redirect_request(view->lead, s->c.loop, r, flag_bool(s->c.flags, FLAG_require_https));
 }
 
 static void serve(struct site *s, struct http_request *r, struct str path, struct str user)
@@ -354,7 +346,7 @@ static void serve(struct site *s, struct http_request *r, struct str path, struc
     s->c.look(&view, s->c.arg);
     v.route = endpoint_find(path, &v.rest); /* some are below /api/v1, where calls are, too */
     if (redirect_to_leader(s, r, v.route, path, &view)) return;
-    if (!site_is_health_check(r)) elsewhere_tell_client(view.lead, s->c.require_https, r);
+    if (!site_is_health_check(r)) elsewhere_tell_client(view.lead, flag_bool(s->c.flags, FLAG_require_https), r);
     if (v.route) allow_other_origin(s, &v);
     if (v.route && (site_is_health_check(r) || is_change(r, v.route)))
         serve_page(s, &v, &view);
@@ -401,7 +393,7 @@ static void on_let_in(struct http_request *r, struct str user, void *site)
 void site_on_abandoned(struct http_request *r, void *site)
 {
     struct site *s = site;
-    if (!streams_abandoned(s->c.streams, r) && !sandbox_abandoned(s->c.sandbox, r) && !execs_abandoned(s->c.execs, r))
+    if (!streams_abandoned(s->c.streams, r) && !sandbox_abandoned(&s->sandbox, r) && !execs_abandoned(s->c.execs, r))
         exchange_abandoned(r, NULL);
 }
 
@@ -410,7 +402,7 @@ void site_on_drain(struct http_request *r, void *site)
     struct site *s = site;
     exchange_drained(r, NULL); /* first: the others may end the request */
     streams_drained(s->c.streams, r);
-    sandbox_drained(s->c.sandbox, r);
+    sandbox_drained(&s->sandbox, r);
     execs_drained(s->c.execs, r);
 }
 
@@ -428,11 +420,11 @@ static bool reject_foreign_host(const struct site *s, struct http_request *r)
     return true;
 }
 
-static bool is_allowed_uid(const struct site *s, uint32_t uid)
+static bool is_among(uint32_t uid, const struct str *uids, uint32_t n)
 {
     int64_t allowed;
-    for (uint32_t i = 0; i < s->c.n_allowed_uids; i++)
-        if (text_parse_i64(s->c.allowed_uids[i], &allowed) && allowed == uid) return true;
+    for (uint32_t i = 0; i < n; i++)
+        if (text_parse_i64(uids[i], &allowed) && allowed == uid) return true;
     return false;
 }
 
@@ -440,13 +432,14 @@ static bool is_allowed_uid(const struct site *s, uint32_t uid)
  * pages, which show nothing without a key in their URL. */
 static bool reject_foreign_user(const struct site *s, struct http_request *r, struct str path)
 {
-    if (!s->c.n_allowed_uids) return false;
+    uint32_t uid, n_allowed;
+    const struct str *allowed = flag_list(s->c.flags, FLAG_allowed_uids, &n_allowed);
+    if (!n_allowed) return false;
     struct str rest;
     const struct route *route = endpoint_find(path, &rest);
     if (route && (route->traits & PUBLIC)) return false;
 
-    uint32_t uid;
-    if (!http_request_owner(r, &uid) && is_allowed_uid(s, uid)) return false;
+    if (!http_request_owner(r, &uid) && is_among(uid, allowed, n_allowed)) return false;
     rejection_send(r, 403, NULL,
                    "This scheduler serves only the users of its machine in -allowed_uids, and the kernel does not name "
                    "you as one. To share a trial, start it with --logins.\n");
@@ -456,7 +449,7 @@ static bool reject_foreign_user(const struct site *s, struct http_request *r, st
 /* True: -require_https forbids the request, and the client has been told where to go. */
 static bool reject_plain_http(const struct site *s, struct http_request *r)
 {
-    if (!s->c.require_https || !redirect_is_exposed(r) || site_is_health_check(r)) return false;
+    if (!flag_bool(s->c.flags, FLAG_require_https) || !redirect_is_exposed(r) || site_is_health_check(r)) return false;
 
     struct view view;
     s->c.look(&view, s->c.arg);

@@ -9,6 +9,7 @@
 #include "admin/api/events/streams.h"
 #include "admin/api/http/host_check.h"
 #include "admin/api/rpc/calls.h"
+#include "admin/server/config/flags.h"
 
 struct site;
 
@@ -31,6 +32,7 @@ struct view {
 
 struct site_config {
     uv_loop_t *loop;
+    const struct flags *flags;
     struct stats *stats;
     struct calls *calls;
     struct auth *auth;
@@ -38,18 +40,8 @@ struct site_config {
     struct streams *streams;
     struct agents *agents;
     struct agent_survey *survey;
-    struct sandbox *sandbox;
-    struct job_usages *job_usages;
     struct execs *execs;
-    bool enable_exec;         /* -enable_task_exec */
-    bool has_backups;         /* -backup_dir */
-    struct str executor_user; /* -executor_user */
     struct allowed_hosts allowed_hosts;
-    const struct str *allowed_uids; /* -allowed_uids */
-    uint32_t n_allowed_uids;
-    bool require_https;
-    const char *secrets_dir;      /* NULL: none */
-    int64_t max_job_series;       /* in /metrics */
     int64_t (*now_ms)(void *arg); /* wall clock */
     /* Fills in the parts as they are now. */
     void (*look)(struct view *ret, void *arg);

@@ -229,6 +229,15 @@ void rpc_call_answer(struct rpc_call *call, const struct api_response *response)
     send_response(call, response);
 }
 
+void rpc_call_succeed(struct rpc_call *call, struct api_result result)
+{
+    struct arena arena = { 0 };
+    struct api_response *response = rpc_call_response(call, &arena);
+    response->result = &result;
+    rpc_call_answer(call, response);
+    arena_release(&arena);
+}
+
 /* Time that the loop has for calls in this pass. */
 static bool has_time(struct calls *s)
 {
@@ -313,17 +322,12 @@ void rpc_call_respond(struct rpc_call *call, const struct rpc_result *result)
 /* http_status: 0 = that of the code. */
 static void refuse(struct rpc_call *call, int http_status, enum api_response_code code, const char *why)
 {
-    struct arena arena = { 0 };
-    struct api_response *r = rpc_call_response(call, &arena);
-    r->response_code = code;
-    r->n_details = 1;
-    r->details = ARENA_NEW(&arena, struct api_response_detail);
-    r->details->message = str_c(why);
+    struct api_response_detail detail = { .message = str_c(why) };
+    struct api_response r = rpc_failure(code, &call->calls->c.server, &detail);
     buf_reset(&call->x.answer.body); /* invalid arguments have left their response there */
-    write_response(call, r);
+    write_response(call, &r);
     if (http_status) call->x.answer.status = http_status;
-    send_response(call, r);
-    arena_release(&arena);
+    send_response(call, &r);
 }
 
 void rpc_call_refuse(struct rpc_call *call, enum api_response_code code, const char *why)
@@ -347,15 +351,6 @@ static struct rpc_call *new_call(struct calls *s, struct http_request *r)
     call->x.free = free_call;
     exchange_begin(&call->x, r, s->c.loop);
     return call;
-}
-
-static struct str read_parameter(struct http_request *r, const char *name, struct arena *a)
-{
-    struct buf value = { 0 };
-    struct str copy = { 0 };
-    if (query_param(r->query, name, &value) == 0) copy = buf_take(&value, a);
-    buf_release(&value);
-    return copy;
 }
 
 /* ?stale and ?stale=true, but not ?stale=false */
@@ -386,8 +381,8 @@ static void read_options(struct rpc_call *call, struct http_request *r)
     struct arena *a = &call->request.arena;
     call->options = (struct call_options){ .dry_run = dry_run_of_query(r->query) == DRY_RUN_ON,
                                            .key = arena_str(a, http_request_header(r, "Idempotency-Key")),
-                                           .revision = read_parameter(r, "revision", a),
-                                           .consent = read_parameter(r, "consent", a),
+                                           .revision = query_value(r->query, "revision", a),
+                                           .consent = query_value(r->query, "consent", a),
                                            .caller = arena_str(a, http_request_header(r, "Aurora-Caller")),
                                            .explains_arguments = call->request.form == RPC_V1,
                                            .wants_revision = call->request.form == RPC_V1 };
@@ -408,12 +403,9 @@ static void refuse_user(struct rpc_call *call, enum auth_verdict verdict, const 
 {
     enum rpc_form form = call->request.form;
     struct api_response_detail detail = { .message = str_c(why) };
-    struct api_response r = { .has_response_code = true,
-                              .response_code = verdict == AUTH_NO_JOB ? API_RESPONSE_CODE_INVALID_REQUEST
-                                                                      : API_RESPONSE_CODE_AUTH_FAILED,
-                              .has_details = true,
-                              .n_details = 1,
-                              .details = &detail };
+    enum api_response_code code = API_RESPONSE_CODE_AUTH_FAILED;
+    if (verdict == AUTH_NO_JOB) code = API_RESPONSE_CODE_INVALID_REQUEST;
+    struct api_response r = rpc_failure(code, NULL, &detail);
     rpc_write(&call->request, &r, &call->x.answer);
     if (verdict == AUTH_LOGIN && call->can_login) {
         call->x.answer.status = 401;
@@ -542,19 +534,15 @@ static struct rpc_call *first_of(struct calls *s, const struct http_conn *conn)
 }
 
 /* Runs on any thread. */
-static void read_args(struct rpc_call *call)
+static void read_args(struct exchange *x)
 {
+    struct rpc_call *call = (struct rpc_call *)x;
     struct rpc_request *q = &call->request;
     call->is_valid = rpc_read_args(q, &call->calls->c.server, &call->x.answer);
     call->options.warnings = q->warnings;
     call->options.n_warnings = q->n_warnings;
     if (call->is_valid && call->options.key.p)
         call->options.hash = repeat_hash(q->method, rpc_call_user(call), q->args);
-}
-
-static void decode_in_pool(struct exchange *x)
-{
-    read_args((struct rpc_call *)x);
 }
 
 /* Decoded arguments may be many times as large as the body. Returns false, and ends the call, if the client has no
@@ -587,7 +575,7 @@ static void decode(struct rpc_call *call, struct http_request *r)
 {
     struct calls *s = call->calls;
     if (r->body.n <= LIMIT_INLINE_DECODE_BYTES) {
-        read_args(call);
+        read_args(&call->x);
         if (!charge_arguments(call)) return;
         if (first_of(s, call->conn))
             set_state(call, CALL_WAITING);
@@ -599,7 +587,7 @@ static void decode(struct rpc_call *call, struct http_request *r)
         s->n_decoding++;
         http_request_take_body(r, &call->body); /* the client may go before it is read */
         set_state(call, CALL_DECODING);
-        exchange_offload(&call->x, decode_in_pool, on_decoded);
+        exchange_offload(&call->x, read_args, on_decoded);
     }
 }
 

@@ -77,6 +77,8 @@ void rpc_call_charge(struct rpc_call *call, size_t bytes);
 /* ---- answers; each ends the call ---- */
 /* Encodes a small response and sends it. */
 void rpc_call_answer(struct rpc_call *call, const struct api_response *response);
+/* The same for an OK with this result. */
+void rpc_call_succeed(struct rpc_call *call, struct api_result result);
 /* A response of any size. Nothing in it may change until release(arg) is called, on the loop. */
 struct rpc_result {
     const struct api_response *response;

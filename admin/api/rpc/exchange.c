@@ -3,6 +3,7 @@
 #include "admin/api/rpc/body_stream.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
+#include "core/json/write.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -13,19 +14,10 @@
 
 bool accepts_gzip(struct str accept_encoding)
 {
-    for (const char *p = accept_encoding.p, *end = p ? p + accept_encoding.n : p; p < end;) {
-        const char *comma = memchr(p, ',', (size_t)(end - p));
-        if (!comma) comma = end;
-        while (p < comma && *p == ' ') p++;
-        if (comma - p >= 4 && strncasecmp(p, "gzip", 4) == 0) {
-            const char *rest = p + 4;
-            while (rest < comma && *rest == ' ') rest++;
-            if (rest == comma) return true;
-            if (*rest == ';')
-                return !memmem(rest, (size_t)(comma - rest), "q=0", 3) ||
-                       memmem(rest, (size_t)(comma - rest), "q=0.", 4);
-        }
-        p = comma + 1;
+    while (accept_encoding.n) {
+        struct str parameters = str_cut(&accept_encoding, ','), name = str_trim(str_cut(&parameters, ';'));
+        if (name.n == 4 && strncasecmp(name.p, "gzip", 4) == 0)
+            return !str_contains(parameters, "q=0") || str_contains(parameters, "q=0.");
     }
     return false;
 }
@@ -169,7 +161,7 @@ void exchange_offload(struct exchange *x, void (*work)(struct exchange *x), void
     request_pool_submit(x->loop, &x->in_pool);
 }
 
-static void free_exchange(struct exchange *x)
+void exchange_free(struct exchange *x)
 {
     free(x);
 }
@@ -178,7 +170,7 @@ struct exchange *exchange_new(struct http_request *r, int status, const char *co
                               uv_loop_t *loop)
 {
     struct exchange *x = xcalloc(1, sizeof(*x));
-    x->free = free_exchange;
+    x->free = exchange_free;
     x->answer = (struct rpc_answer){ .status = status, .content_type = content_type, .body = *body };
     *body = (struct buf){ 0 };
     exchange_begin(x, r, loop);
@@ -188,6 +180,20 @@ struct exchange *exchange_new(struct http_request *r, int status, const char *co
 void exchange_reply(struct http_request *r, int status, const char *content_type, struct buf *body, uv_loop_t *loop)
 {
     exchange_send(exchange_new(r, status, content_type, body, loop));
+}
+
+void exchange_write_error(const char *why, struct buf *out)
+{
+    json_begin_object(out);
+    json_add_string_field(out, "error", str_c(why));
+    json_end_object(out);
+}
+
+void exchange_reply_error(struct http_request *r, int status, const char *why)
+{
+    struct buf body = { 0 };
+    exchange_write_error(why, &body);
+    http_respond_buf(r, status, TYPE_JSON, NULL, 0, &body);
 }
 
 void exchange_reply_text(struct http_request *r, int status, const char *text)

@@ -53,7 +53,12 @@ void exchange_reply(struct http_request *r, int status, const char *content_type
 /* The same as an exchange of its own, which the caller sends. */
 struct exchange *exchange_new(struct http_request *r, int status, const char *content_type, struct buf *body,
                               uv_loop_t *loop);
+/* For exchange.free, if the exchange begins an allocation that owns nothing else. */
+void exchange_free(struct exchange *x);
 void exchange_reply_text(struct http_request *r, int status, const char *text);
+/* The body is {"error": why}. */
+void exchange_reply_error(struct http_request *r, int status, const char *why);
+void exchange_write_error(const char *why, struct buf *out);
 
 /* Whether an Accept-Encoding header accepts gzip. */
 bool accepts_gzip(struct str accept_encoding);

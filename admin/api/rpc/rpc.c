@@ -27,18 +27,15 @@ static bool form_of(struct str content_type, enum rpc_form *ret)
     *ret = RPC_TJSON;
     struct str type = str_trim(content_type);
     if (!type.p || type.n == 0) return true;
-    struct str parameter = { 0 };
-    const char *semicolon = memchr(type.p, ';', type.n);
-    if (semicolon) {
-        parameter = str_trim((struct str){ semicolon + 1, (uint32_t)(type.p + type.n - semicolon - 1) });
-        type = str_trim((struct str){ type.p, (uint32_t)(semicolon - type.p) });
-    }
+    bool has_parameter = memchr(type.p, ';', type.n);
+    struct str parameter = type;
+    type = str_trim(str_cut(&parameter, ';'));
     if (same_word(type, TYPE_TBINARY)) {
         *ret = RPC_TBINARY;
-        return !parameter.p;
+        return !has_parameter;
     }
-    if (same_word(type, TYPE_TJSON)) return !parameter.p || same_word(parameter, "charset=utf-8");
-    return !parameter.p && (same_word(type, TYPE_JSON) || same_word(type, "application/x-thrift"));
+    if (same_word(type, TYPE_TJSON)) return !has_parameter || same_word(str_trim(parameter), "charset=utf-8");
+    return !has_parameter && (same_word(type, TYPE_JSON) || same_word(type, "application/x-thrift"));
 }
 
 static const char *type_of(enum rpc_form form)
@@ -47,12 +44,6 @@ static const char *type_of(enum rpc_form form)
         [RPC_V1] = TYPE_JSON, [RPC_BETA] = TYPE_JSON, [RPC_TJSON] = TYPE_TJSON, [RPC_TBINARY] = TYPE_TBINARY
     };
     return types[form];
-}
-
-/* Whether it is a media type at all. */
-static bool has_slash(struct str type)
-{
-    return type.n && memchr(type.p, '/', type.n);
 }
 
 static void note_rejection(struct rpc_answer *a, struct str message)
@@ -69,8 +60,8 @@ static bool answer_text(struct rpc_answer *a, int status, const char *fmt, struc
     return false;
 }
 
-static void write_exception(const struct rpc_request *q, const char *message, enum rpc_exception type,
-                            struct rpc_answer *a)
+static bool answer_exception(const struct rpc_request *q, const char *message, enum rpc_exception type,
+                             struct rpc_answer *a)
 {
     a->status = 200;
     a->content_type = type_of(q->form);
@@ -78,12 +69,6 @@ static void write_exception(const struct rpc_request *q, const char *message, en
         tbinary_exception_write(&a->body, q->name, q->seqid, message, type);
     else
         tjson_exception_write(&a->body, q->name, q->seqid, message, type);
-}
-
-static bool answer_exception(const struct rpc_request *q, const char *message, enum rpc_exception type,
-                             struct rpc_answer *a)
-{
-    write_exception(q, message, type, a);
     note_rejection(a, str_c(message));
     return false;
 }
@@ -98,7 +83,8 @@ bool rpc_begin_thrift(struct str content_type, struct str accept, struct str bod
                       struct rpc_answer *a)
 {
     q->form = same_word(str_trim(accept), TYPE_TBINARY) ? RPC_TBINARY : RPC_TJSON;
-    if (content_type.p && !has_slash(content_type)) return answer_text(a, 500, "Could not parse '%.*s'", content_type);
+    if (content_type.p && !str_contains(content_type, "/"))
+        return answer_text(a, 500, "Could not parse '%.*s'", content_type);
     if (!form_of(content_type, &q->sent_form)) {
         answer_text(a, 415, "Unsupported Content-Type: %.*s", content_type);
         a->content_type = NULL; /* as in Aurora */
@@ -118,17 +104,23 @@ bool rpc_begin_thrift(struct str content_type, struct str accept, struct str bod
     return answer_exception(q, text.p, RPC_UNKNOWN_METHOD, a);
 }
 
+struct api_response rpc_failure(enum api_response_code code, const struct api_server_info *server,
+                                struct api_response_detail *detail)
+{
+    return (struct api_response){ .has_response_code = true,
+                                  .response_code = code,
+                                  .server_info = (struct api_server_info *)server,
+                                  .has_details = true,
+                                  .n_details = 1,
+                                  .details = detail };
+}
+
 bool rpc_reject(const struct rpc_request *q, const struct api_server_info *server, struct str message,
                 struct rpc_answer *a)
 {
-    struct api_server_info info = server ? *server : (struct api_server_info){ 0 };
+    static const struct api_server_info unknown;
     struct api_response_detail detail = { message };
-    struct api_response response = { .has_response_code = true,
-                                     .response_code = API_RESPONSE_CODE_INVALID_REQUEST,
-                                     .server_info = &info,
-                                     .has_details = true,
-                                     .n_details = 1,
-                                     .details = &detail };
+    struct api_response response = rpc_failure(API_RESPONSE_CODE_INVALID_REQUEST, server ? server : &unknown, &detail);
     rpc_write(q, &response, a);
     note_rejection(a, message);
     return false;
@@ -173,14 +165,9 @@ static bool read_thrift_args(struct rpc_request *q, const struct api_server_info
     return false;
 }
 
-static bool is_blank(char c)
-{
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 static struct str skip_blanks(struct str s)
 {
-    while (s.n && is_blank(s.p[0])) s.p++, s.n--;
+    while (s.n && *s.p && strchr(" \t\r\n", *s.p)) s.p++, s.n--;
     return s;
 }
 
@@ -374,7 +361,7 @@ static void write_unwritable(const struct rpc_request *q, const struct api_respo
     buf_addf(&text, "The response of %s cannot be written: %s", q->method->idl->name, err_str(err));
     buf_reset(&a->body);
     if (q->form == RPC_TBINARY || q->form == RPC_TJSON)
-        write_exception(q, buf_cstr(&text), RPC_INTERNAL_ERROR, a);
+        answer_exception(q, buf_cstr(&text), RPC_INTERNAL_ERROR, a);
     else
         rpc_write_error(q->form, 500, API_RESPONSE_CODE_ERROR, response->server_info,
                         (struct str){ buf_cstr(&text), (uint32_t)text.len }, a);
@@ -427,15 +414,7 @@ void rpc_write_error(enum rpc_form form, int status, enum api_response_code code
                      struct str message, struct rpc_answer *a)
 {
     struct api_response_detail detail = { .message = message };
-    struct api_server_info info = server ? *server : (struct api_server_info){ 0 };
-    struct api_response r = {
-        .has_response_code = true,
-        .response_code = code,
-        .server_info = server ? &info : NULL,
-        .has_details = true,
-        .n_details = 1,
-        .details = &detail,
-    };
+    struct api_response r = rpc_failure(code, server, &detail);
     a->status = status;
     a->content_type = TYPE_JSON;
     int rv = json_write(&a->body, &api_response_desc, &r, form == RPC_BETA ? JSON_GSON : JSON_PLAIN);

@@ -77,6 +77,9 @@ void rpc_write(const struct rpc_request *q, const struct api_response *response,
 void rpc_write_head(const struct rpc_request *q, const struct api_response *response, struct rpc_answer *a);
 int rpc_write_part(const struct rpc_request *q, const struct api_response *response, struct tencoder *e, bool restart,
                    struct buf *out, size_t until);
+/* A response without a result. It points to its arguments; `server` may be NULL. */
+struct api_response rpc_failure(enum api_response_code code, const struct api_server_info *server,
+                                struct api_response_detail *detail);
 /* Makes *a an INVALID_REQUEST in the encoding of q. Returns false. */
 bool rpc_reject(const struct rpc_request *q, const struct api_server_info *server, struct str message,
                 struct rpc_answer *a);

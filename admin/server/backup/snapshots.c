@@ -2,6 +2,7 @@
 
 #include "core/base/err.h"
 #include "core/base/logline.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -21,16 +22,13 @@ struct snapshots {
     struct backups *backups; /* NULL: no -backup_dir */
     struct sched *sched;     /* NULL until snapshots_start() */
     struct stream *stream;
-    uv_timer_t timer;
+    uv_timer_t *timer;
     bool writing;          /* a snapshot that was due is in progress */
     int64_t started_ms;    /* when this process became the leader, or the clock was set back before that */
     int64_t attempt_ms;    /* when it last began a snapshot that was due */
     uint64_t failed_bytes; /* the log's growth when that failed; 0 after a success */
     int last_err;          /* of the last snapshot that was due */
     int64_t newest_ms;     /* the time of the log's newest snapshot when that one ended */
-    unsigned open;         /* the timer and the backups, until they are closed */
-    void (*closed)(void *arg);
-    void *closed_arg;
 };
 
 int snapshots_new(const struct snapshots_config *c, struct snapshots **ret, struct buf *err_text)
@@ -42,8 +40,7 @@ int snapshots_new(const struct snapshots_config *c, struct snapshots **ret, stru
     struct snapshots *s = xcalloc(1, sizeof(*s));
     s->c = *c;
     s->backups = backups;
-    uv_timer_init(c->loop, &s->timer);
-    s->timer.data = s;
+    s->timer = loop_timer_new(c->loop, s);
     *ret = s;
     return 0;
 }
@@ -150,7 +147,7 @@ static void on_check(uv_timer_t *t)
 static void check_after(struct snapshots *s, uint64_t ms)
 {
     uint64_t period = s->c.interval_ms < CHECK_INTERVAL_MS ? (uint64_t)s->c.interval_ms : CHECK_INTERVAL_MS;
-    uv_timer_start(&s->timer, on_check, ms < period ? ms : period, period);
+    uv_timer_start(s->timer, on_check, ms < period ? ms : period, period);
 }
 
 /* A busy log can fill a small volume between two checks. */
@@ -173,30 +170,15 @@ void snapshots_start(struct snapshots *s, struct sched *sched, struct stream *st
 
 void snapshots_stop(struct snapshots *s)
 {
-    if (uv_is_active((uv_handle_t *)&s->timer)) stream_watch_growth(s->stream, NULL, NULL);
-    uv_timer_stop(&s->timer);
+    if (uv_is_active((uv_handle_t *)s->timer)) stream_watch_growth(s->stream, NULL, NULL);
+    uv_timer_stop(s->timer);
 }
 
-static void on_part_closed(void *snapshots)
+void snapshots_close(struct snapshots *s)
 {
-    struct snapshots *s = snapshots;
-    if (--s->open > 0) return;
-    void (*closed)(void *arg) = s->closed;
-    void *arg = s->closed_arg;
-    free(s);
-    closed(arg);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-    on_part_closed(h->data);
-}
-
-void snapshots_close(struct snapshots *s, void (*cb)(void *arg), void *arg)
-{
-    s->closed = cb;
-    s->closed_arg = arg;
-    s->open = 1 + (s->backups != NULL);
-    uv_close((uv_handle_t *)&s->timer, on_timer_closed);
-    if (s->backups) backups_close(s->backups, on_part_closed, s);
+    loop_handle_free(s->timer);
+    if (s->backups)
+        backups_close(s->backups, free, s);
+    else
+        free(s);
 }

@@ -23,8 +23,8 @@ int snapshots_new(const struct snapshots_config *c, struct snapshots **ret, stru
 void snapshots_start(struct snapshots *s, struct sched *sched, struct stream *stream);
 /* Writes no more by itself. */
 void snapshots_stop(struct snapshots *s);
-/* Drops backups that wait to be written; then cb, after which s is freed. */
-void snapshots_close(struct snapshots *s, void (*cb)(void *arg), void *arg);
+/* Drops backups that wait to be written. s frees itself once no backup is being written. */
+void snapshots_close(struct snapshots *s);
 
 /* Both after snapshots_start() only. cb runs later, once, with 0 or an error. ERR_BUSY: a command is half done, or a
  * snapshot is being written; try again in SNAPSHOT_RETRY_MS. Other errors are final. */

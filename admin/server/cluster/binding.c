@@ -3,6 +3,7 @@
 #include "admin/server/cluster/datanode.h"
 #include "core/base/logline.h"
 #include "log/integrity.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -21,7 +22,7 @@ struct binding {
     bool disabled; /* ZooKeeper denies access */
     bool elected;
     uint64_t promised_before; /* the replica's promise at the start */
-    uv_timer_t timer;         /* runs from the election until the znode is up to date */
+    uv_timer_t *timer;        /* runs from the election until the znode is up to date */
 };
 
 static const char *stored_log_name(struct binding *b)
@@ -90,8 +91,7 @@ enum quorum_verdict binding_judge(struct binding *b, bool elected, struct buf *w
     if (!elected) return QUORUM_SAFE;
 
     bool must_write = !b->elected || !names_own_log(b);
-    if (must_write && !uv_is_active((uv_handle_t *)&b->timer))
-        uv_timer_start(&b->timer, on_write_due, 0, WRITE_RETRY_MS);
+    if (must_write && !uv_is_active((uv_handle_t *)b->timer)) uv_timer_start(b->timer, on_write_due, 0, WRITE_RETRY_MS);
     b->elected = true;
     return names_own_log(b) ? QUORUM_SAFE : QUORUM_WAITS;
 }
@@ -127,8 +127,7 @@ struct binding *binding_new(const struct binding_config *c)
     b->c = *c;
     b->promised_before = log_durable_mark(c->log).promised;
     name_log(b);
-    uv_timer_init(zk_loop(c->zk), &b->timer);
-    b->timer.data = b;
+    b->timer = loop_timer_new(zk_loop(c->zk), b);
 
     /* A sibling, since other programs interpret the children of the election's path. */
     const char *chroot = flag_text(c->flags, FLAG_zk_chroot_path);
@@ -142,11 +141,6 @@ struct binding *binding_new(const struct binding_config *c)
     return b;
 }
 
-static void on_closed(uv_handle_t *timer)
-{
-    free(timer->data);
-}
-
 void binding_free(struct binding *b)
 {
     if (!b) return;
@@ -154,5 +148,6 @@ void binding_free(struct binding *b)
     buf_release(&b->path);
     buf_release(&b->log_name);
     buf_release(&b->stored);
-    uv_close((uv_handle_t *)&b->timer, on_closed);
+    loop_handle_free(b->timer);
+    free(b);
 }

@@ -4,6 +4,7 @@
 #include "core/base/text.h"
 #include "core/json/tree.h"
 #include "net/channel.h"
+#include "net/handles.h"
 #include "net/http_client.h"
 #include "net/libprocess.h"
 #include "zk/session.h"
@@ -26,7 +27,6 @@ struct census {
     uint64_t started; /* the number of the latest round */
     unsigned idle_ticks;
     bool is_requested, is_closing;
-    unsigned references; /* one for each handle and lookup that will still call back */
 
     /* What the groups have last said of themselves; 0: nothing. */
     unsigned zookeeper_voters, master_voters;
@@ -39,8 +39,8 @@ struct census {
     uv_getaddrinfo_t lookup;
     struct addrinfo *addresses, *untried;
     struct channel channel;
-    bool has_channel;
-    uv_timer_t timeout;
+    bool has_channel, is_looking_up;
+    uv_timer_t *timeout;
     struct buf response;
 
     struct http_client *client;
@@ -50,15 +50,15 @@ struct census {
 
 static void ask_next_member(struct census *c);
 
-/* Returns whether the census goes on. If not, it may have been freed. */
-static bool drop_reference(struct census *c)
+/* Returns whether the census is closed. It is then freed, unless a channel or a lookup will still call back. */
+static bool free_if_closed(struct census *c)
 {
-    assert(c->references > 0);
-    if (--c->references) return !c->is_closing;
+    if (!c->is_closing) return false;
+    if (c->has_channel || c->is_looking_up) return true;
     uv_freeaddrinfo(c->addresses);
     buf_release(&c->response);
     free(c);
-    return false;
+    return true;
 }
 
 /* ---------------- ZooKeeper ---------------- */
@@ -151,9 +151,9 @@ static void on_closed(struct channel *ch)
 {
     struct census *c = ch->data;
     c->has_channel = false;
-    if (!drop_reference(c)) return;
+    if (free_if_closed(c)) return;
 
-    uv_timer_stop(&c->timeout);
+    uv_timer_stop(c->timeout);
     c->member->state = judge_zookeeper(c, buf_cstr(&c->response));
     c->member->is_observer = strstr(buf_cstr(&c->response), "Mode: observer") != NULL;
     try_next_address(c);
@@ -175,8 +175,7 @@ static void try_next_address(struct census *c)
     buf_reset(&c->response);
     c->channel = (struct channel){ .data = c };
     c->has_channel = true;
-    c->references++;
-    uv_timer_start(&c->timeout, on_timeout, RESPONSE_MS, 0);
+    uv_timer_start(c->timeout, on_timeout, RESPONSE_MS, 0);
     if (channel_connect(&c->channel, c->c.loop, &address, &handlers) != 0) channel_close(&c->channel);
 }
 
@@ -186,7 +185,8 @@ static void on_lookup(uv_getaddrinfo_t *lookup, int status, struct addrinfo *lis
     struct census *c = lookup->data;
     uv_freeaddrinfo(c->addresses);
     c->addresses = c->untried = list;
-    if (drop_reference(c)) try_next_address(c);
+    c->is_looking_up = false;
+    if (!free_if_closed(c)) try_next_address(c);
 }
 
 /* Returns whether a callback will continue the round. */
@@ -196,9 +196,8 @@ static bool ask_zookeeper(struct census *c, struct census_member *m)
     char service[sizeof("65535")];
     (void)snprintf(service, sizeof(service), "%u", m->port);
     c->member = m;
-    if (uv_getaddrinfo(c->c.loop, &c->lookup, on_lookup, m->host, service, &hints) != 0) return false;
-    c->references++;
-    return true;
+    c->is_looking_up = uv_getaddrinfo(c->c.loop, &c->lookup, on_lookup, m->host, service, &hints) == 0;
+    return c->is_looking_up;
 }
 
 /* ---------------- masters ---------------- */
@@ -346,22 +345,10 @@ struct census *census_new(const struct census_config *config)
     c->c = *config;
     c->is_requested = true;
     c->login = (struct http_header){ STR("Authorization"), config->master_login };
-    c->references = 2; /* the timer and the client */
-    uv_timer_init(config->loop, &c->timeout);
-    c->timeout.data = c->lookup.data = c;
-    int err = http_client_new(config->loop, &c->client);
-    assert(err == 0);
+    c->timeout = loop_timer_new(config->loop, c);
+    c->lookup.data = c;
+    c->client = http_client_new(config->loop);
     return c;
-}
-
-static void on_client_closed(void *census)
-{
-    (void)drop_reference(census);
-}
-
-static void on_timer_closed(uv_handle_t *timer)
-{
-    (void)drop_reference(timer->data);
 }
 
 void census_close(struct census *c)
@@ -370,6 +357,7 @@ void census_close(struct census *c)
     c->is_closing = true;
     if (c->c.session) zk_forget(c->c.session, c);
     if (c->has_channel) channel_close(&c->channel);
-    http_client_close(c->client, on_client_closed, c);
-    uv_close((uv_handle_t *)&c->timeout, on_timer_closed);
+    http_client_close(c->client, NULL, NULL);
+    loop_handle_free(c->timeout);
+    (void)free_if_closed(c);
 }

@@ -3,6 +3,7 @@
 #include "core/base/logline.h"
 #include "log/group.h"
 #include "log/integrity.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <endian.h>
@@ -21,7 +22,7 @@ struct checksum {
 struct crosscheck {
     struct crosscheck_config c;
     struct lp_process *process;
-    uv_timer_t timer;
+    uv_timer_t *timer;
     uint64_t settled; /* all positions below it are settled */
     uint64_t learned; /* all positions below it were learned an interval ago, so peers should have them */
     bool asking;      /* responses about `own` are expected */
@@ -128,20 +129,15 @@ struct crosscheck *crosscheck_new(const struct crosscheck_config *c)
     struct lp_handlers handlers = { .on_message = on_message, .arg = x, .no_answers = true };
     int err = lp_spawn(c->lp, PROCESS_ID, &handlers, &x->process);
     assert(!err);
-    uv_timer_init(c->loop, &x->timer);
-    x->timer.data = x;
-    uv_timer_start(&x->timer, on_interval, CROSSCHECK_INTERVAL_MS, CROSSCHECK_INTERVAL_MS);
+    x->timer = loop_timer_new(c->loop, x);
+    uv_timer_start(x->timer, on_interval, CROSSCHECK_INTERVAL_MS, CROSSCHECK_INTERVAL_MS);
     return x;
-}
-
-static void on_closed(uv_handle_t *timer)
-{
-    free(timer->data);
 }
 
 void crosscheck_free(struct crosscheck *x)
 {
     if (!x) return;
     lp_terminate(x->process);
-    uv_close((uv_handle_t *)&x->timer, on_closed);
+    loop_handle_free(x->timer);
+    free(x);
 }

@@ -4,6 +4,7 @@
 
 #include <stddef.h>
 
+#include "core/base/endian.h"
 #include "core/base/err.h"
 
 #define AT(field) offsetof(struct heartbeat, field)
@@ -15,14 +16,14 @@ static const size_t fields[] = { AT(process),  AT(sequence),     AT(sent_ms),   
 
 static void write_number(struct buf *out, uint64_t value)
 {
-    for (int shift = 56; shift >= 0; shift -= 8) buf_addc(out, (char)(value >> shift));
+    put_be64(buf_reserve(out, 8), value);
+    buf_commit(out, 8);
 }
 
 static uint64_t read_number(const uint8_t **at)
 {
-    uint64_t value = 0;
-    for (int i = 0; i < 8; i++) value = value << 8 | *(*at)++;
-    return value;
+    *at += 8;
+    return get_be64(*at - 8);
 }
 
 void heartbeat_encode(const struct heartbeat *h, struct buf *out)

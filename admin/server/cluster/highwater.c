@@ -4,6 +4,7 @@
 #include "core/base/logline.h"
 #include "log/group.h"
 #include "log/integrity.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -20,7 +21,7 @@ struct highwater {
     bool disabled;              /* ZooKeeper denies access */
     struct log_mark stored;     /* as ZooKeeper last reported it */
     struct quorum_record group; /* see highwater_prune() */
-    uv_timer_t timer;           /* the quarantine, then the interval between writes */
+    uv_timer_t *timer;          /* the quarantine, then the interval between writes */
 };
 
 static const char *mark_path(const struct highwater *h, uint64_t replica, struct buf *out)
@@ -63,7 +64,7 @@ static void on_write_due(uv_timer_t *t)
 static void schedule_write(void *arg)
 {
     struct highwater *h = arg;
-    if (!uv_is_active((uv_handle_t *)&h->timer)) uv_timer_start(&h->timer, on_write_due, 0, 0);
+    if (!uv_is_active((uv_handle_t *)h->timer)) uv_timer_start(h->timer, on_write_due, 0, 0);
 }
 
 /* ---- checking ---- */
@@ -83,7 +84,7 @@ static void check_disk(struct highwater *h)
     uint64_t wait_ms = log_quarantine_ms(h->c.log);
     if (wait_ms) logline(LOG_INFO, "log-recovery-delayed", "ms=%" PRIu64, wait_ms);
     h->state = HIGHWATER_QUARANTINE;
-    uv_timer_start(&h->timer, on_quarantine_over, wait_ms, 0);
+    uv_timer_start(h->timer, on_quarantine_over, wait_ms, 0);
 }
 
 static void on_mark_read(struct str data, void *arg)
@@ -132,16 +133,9 @@ struct highwater *highwater_new(const struct highwater_config *c)
 {
     struct highwater *h = xcalloc(1, sizeof(*h));
     h->c = *c;
-    uv_timer_init(zk_loop(c->zk), &h->timer);
-    h->timer.data = h;
+    h->timer = loop_timer_new(zk_loop(c->zk), h);
     open_mark(h);
     return h;
-}
-
-/* A mark that stays does no harm. */
-static void on_pruned(const struct zk_result *r, void *arg)
-{
-    (void)r, (void)arg;
 }
 
 static void on_marks_listed(const struct zk_result *r, void *arg)
@@ -153,7 +147,8 @@ static void on_marks_listed(const struct zk_result *r, void *arg)
     for (uint32_t i = 0; i < r->n_names; i++) {
         uint64_t replica = datanode_number(r->names[i], "", 16);
         bool current = quorum_has_seen(&h->group, replica) || membership_find(log_membership(h->c.log), replica);
-        if (!current) (void)zk_delete(h->c.zk, mark_path(h, replica, &path), on_pruned, h);
+        if (!current)
+            (void)zk_delete(h->c.zk, mark_path(h, replica, &path), NULL, NULL); /* one that stays does no harm */
     }
     buf_release(&path);
 }
@@ -167,11 +162,6 @@ void highwater_prune(struct highwater *h, const struct quorum_record *group)
     buf_release(&path);
 }
 
-static void on_closed(uv_handle_t *timer)
-{
-    free(timer->data);
-}
-
 void highwater_free(struct highwater *h)
 {
     if (!h) return;
@@ -179,5 +169,6 @@ void highwater_free(struct highwater *h)
     log_watch_commits(h->c.log, NULL, NULL);
     zk_forget(h->c.zk, h);
     datanode_free(h->node);
-    uv_close((uv_handle_t *)&h->timer, on_closed);
+    loop_handle_free(h->timer);
+    free(h);
 }

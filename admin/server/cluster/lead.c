@@ -1,30 +1,30 @@
 #include "admin/server/cluster/lead.h"
 
-#include "admin/server/cluster/schedulers.h"
 #include "core/base/buf.h"
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
+#include "net/handles.h"
+#include "zk/group.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 /* What ZooKeeper said last may have waited so long for this process to read it. ZooKeeper counts from before that. */
 #define SESSION_MARGIN_MS 100
+/* Each scheduler registers its address beside the candidates, in a znode `http_<10 digits>`, which others ignore. */
+#define SCHEDULER_LABEL "http"
 
 struct lead {
     struct lead_config cfg;
-    char *host;
     struct zk_session *session;
     struct zk_session *plain; /* without a chroot; may be the same */
     struct zk_listener *listener;
     struct zk_election *election;
-    struct schedulers *schedulers;
-    uv_timer_t unreachable;    /* -zk_connection_timeout */
+    struct zk_group *schedulers;
+    struct schedulers_list others;
+    uv_timer_t *unreachable;   /* -zk_connection_timeout */
     struct zk_endpoint leader; /* host "": none */
     bool stands, elected, deleted;
-    unsigned parts; /* still closing */
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 static void on_unreachable(uv_timer_t *t)
@@ -37,14 +37,14 @@ static void on_unreachable(uv_timer_t *t)
 static void watch_connection(struct lead *l)
 {
     uint64_t ms = (uint64_t)flag_ms(l->cfg.flags, FLAG_zk_connection_timeout);
-    uv_timer_start(&l->unreachable, on_unreachable, ms, ms);
+    uv_timer_start(l->unreachable, on_unreachable, ms, ms);
 }
 
 static void on_session(enum zk_event ev, void *arg)
 {
     struct lead *l = arg;
     if (ev == ZK_CONNECTED || ev == ZK_RECONNECTED)
-        uv_timer_stop(&l->unreachable);
+        uv_timer_stop(l->unreachable);
     else
         watch_connection(l);
     l->cfg.on_changed(l->cfg.arg);
@@ -97,13 +97,6 @@ static void make_uuid(char out[UUID_SIZE])
     uuid_format(out, random[0], random[1]);
 }
 
-/* NULL: there is none. */
-static const char *chroot_of(const struct lead *l)
-{
-    const char *chroot = flag_text(l->cfg.flags, FLAG_zk_chroot_path);
-    return chroot && *chroot && strcmp(chroot, "/") != 0 ? chroot : NULL;
-}
-
 static int open_session(struct lead *l, const char *chroot, struct stats *stats, struct zk_session **ret,
                         struct buf *err)
 {
@@ -122,10 +115,10 @@ static int open_session(struct lead *l, const char *chroot, struct stats *stats,
 /* The chroot does not apply to the log's path, which therefore needs a session without it. */
 static int open_sessions(struct lead *l, struct buf *err)
 {
-    const char *chroot = chroot_of(l);
+    const char *chroot = flag_text(l->cfg.flags, FLAG_zk_chroot_path);
     int rv = open_session(l, chroot, l->cfg.stats, &l->session, err);
     l->plain = l->session;
-    if (rv == 0 && chroot) {
+    if (rv == 0 && chroot && *chroot && strcmp(chroot, "/") != 0) {
         l->plain = NULL;
         rv = open_session(l, NULL, NULL, &l->plain, err);
     }
@@ -142,10 +135,7 @@ static int open_election(struct lead *l, struct buf *err)
         make_uuid(uuid);
     struct zk_election_config c = { .session = l->session,
                                     .path = flag_text(f, FLAG_serverset_path),
-                                    .host = l->host,
-                                    .port = l->cfg.port,
-                                    .https_port = l->cfg.https_port,
-                                    .thrift_port = l->cfg.thrift_port,
+                                    .self = l->cfg.own,
                                     .endpoint_name = flag_text(f, FLAG_serverset_endpoint_name),
                                     .uuid = uuid,
                                     .on_elected = on_elected,
@@ -154,26 +144,63 @@ static int open_election(struct lead *l, struct buf *err)
                                     .on_line = on_line,
                                     .on_failed = on_failed,
                                     .arg = l };
+    c.self.thrift_port = l->cfg.thrift_port;
     int rv = zk_election_new(&c, &l->election);
     if (rv != 0) buf_addf(err, "flag -serverset_path: '%s' cannot be used", c.path);
     return rv;
 }
 
+static bool is_same(const struct zk_endpoint *a, const struct zk_endpoint *b)
+{
+    return a->port == b->port && a->https_port == b->https_port && strcmp(a->host, b->host) == 0;
+}
+
+static void add_scheduler(struct lead *l, const struct zk_endpoint *e)
+{
+    bool known = is_same(&l->cfg.own, e);
+    for (uint32_t i = 0; i < l->others.n && !known; i++) known = is_same(&l->others.v[i], e);
+    if (!known && l->others.n < LIMIT_SCHEDULERS) l->others.v[l->others.n++] = *e;
+}
+
+static void on_schedulers(const struct zk_member *m, uint32_t n, void *arg)
+{
+    struct lead *l = arg;
+    struct schedulers_list before = l->others;
+    struct zk_endpoint e;
+    l->others.n = 0;
+    for (uint32_t i = 0; i < n; i++)
+        if (str_eq(m[i].label, STR(SCHEDULER_LABEL)) && zk_service_read(m[i].data, &e) == 0) add_scheduler(l, &e);
+    l->others.n_present = l->others.n;
+    for (uint32_t i = 0; i < before.n; i++) add_scheduler(l, &before.v[i]);
+}
+
+static void on_schedulers_failed(const char *why, void *arg)
+{
+    (void)arg;
+    logline(LOG_WARN, "schedulers-unknown", "reason=%s", log_value(str_c(why)).text);
+}
+
 static int open_schedulers(struct lead *l)
 {
-    struct zk_endpoint own = { .port = l->cfg.port, .https_port = l->cfg.https_port };
-    if (strlen(l->host) >= sizeof(own.host)) return ERR_INVALID;
-    strcpy(own.host, l->host);
-    return schedulers_new(l->session, flag_text(l->cfg.flags, FLAG_serverset_path), &own, &l->schedulers);
+    struct buf data = { 0 };
+    zk_service_write(&data, &l->cfg.own, SCHEDULER_LABEL, ZK_OUR_READERS);
+    struct zk_group_config c = { .session = l->session,
+                                 .path = flag_text(l->cfg.flags, FLAG_serverset_path),
+                                 .join_data = str_c(buf_cstr(&data)),
+                                 .join_label = SCHEDULER_LABEL,
+                                 .on_members = on_schedulers,
+                                 .on_failed = on_schedulers_failed,
+                                 .arg = l };
+    int rv = zk_group_new(&c, &l->schedulers);
+    buf_release(&data);
+    return rv;
 }
 
 int lead_new(const struct lead_config *c, struct lead **ret, struct buf *err_text)
 {
     struct lead *l = xcalloc(1, sizeof(*l));
     l->cfg = *c;
-    l->host = xstrdup(c->host);
-    uv_timer_init(c->loop, &l->unreachable);
-    l->unreachable.data = l;
+    l->unreachable = loop_timer_new(c->loop, l);
     int rv = open_sessions(l, err_text);
     if (rv == 0) {
         l->listener = zk_listen(l->session, on_session, l);
@@ -182,7 +209,7 @@ int lead_new(const struct lead_config *c, struct lead **ret, struct buf *err_tex
     }
     if (rv == 0) rv = open_schedulers(l);
     if (rv != 0)
-        lead_close(l, NULL, NULL);
+        lead_close(l);
     else
         *ret = l;
     return rv;
@@ -232,8 +259,7 @@ enum lead_who lead_who(const struct lead *l, struct zk_endpoint *ret)
     if (!ret) ret = &unused;
     if (zk_election_ambiguous(l->election)) return LEAD_NOBODY;
     if (m->state == LEADERSHIP_ACTIVE) {
-        *ret = (struct zk_endpoint){ .port = l->cfg.port, .https_port = l->cfg.https_port };
-        strcpy(ret->host, l->host);
+        *ret = l->cfg.own;
         return LEAD_US;
     }
     if (m->state >= LEADERSHIP_FENCING) return LEAD_NOBODY;
@@ -243,13 +269,13 @@ enum lead_who lead_who(const struct lead *l, struct zk_endpoint *ret)
 
     /* An earlier process with the same address may still be advertised. */
     *ret = l->leader;
-    bool ours = l->leader.port == l->cfg.port && strcmp(l->leader.host, l->host) == 0;
+    bool ours = l->leader.port == l->cfg.own.port && strcmp(l->leader.host, l->cfg.own.host) == 0;
     return ours || !l->leader.host[0] ? LEAD_NOBODY : LEAD_OTHER;
 }
 
 const struct schedulers_list *lead_others(const struct lead *l)
 {
-    return schedulers_others(l->schedulers);
+    return &l->others;
 }
 
 struct zk_session *lead_session(const struct lead *l)
@@ -257,33 +283,13 @@ struct zk_session *lead_session(const struct lead *l)
     return l->plain;
 }
 
-static void part_closed(void *arg)
+void lead_close(struct lead *l)
 {
-    struct lead *l = arg;
-    assert(l->parts > 0);
-    if (--l->parts) return;
-    void (*cb)(void *) = l->close_cb;
-    void *cb_arg = l->close_arg;
-    free(l->host);
-    free(l);
-    if (cb) cb(cb_arg);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-    part_closed(h->data);
-}
-
-void lead_close(struct lead *l, void (*cb)(void *arg), void *arg)
-{
-    l->close_cb = cb;
-    l->close_arg = arg;
-    bool two = l->plain && l->plain != l->session;
-    l->parts = 1U + (l->session != NULL) + two;
     zk_election_free(l->election);
-    schedulers_free(l->schedulers);
-    if (l->listener) zk_unlisten(l->listener);
-    if (two) zk_session_close(l->plain, part_closed, l);
-    if (l->session) zk_session_close(l->session, part_closed, l);
-    uv_close((uv_handle_t *)&l->unreachable, on_timer_closed);
+    zk_group_free(l->schedulers);
+    zk_unlisten(l->listener);
+    if (l->plain && l->plain != l->session) zk_session_close(l->plain, NULL, NULL);
+    if (l->session) zk_session_close(l->session, NULL, NULL);
+    loop_handle_free(l->unreachable);
+    free(l);
 }

@@ -6,6 +6,7 @@
 
 #include "admin/server/cluster/leadership.h"
 #include "admin/server/config/flags.h"
+#include "core/base/limits.h"
 #include "core/base/stats.h"
 #include "zk/election.h"
 
@@ -16,9 +17,8 @@ struct lead;
 struct lead_config {
     uv_loop_t *loop;
     const struct flags *flags; /* borrowed */
-    const char *host;          /* advertised */
-    uint16_t port;
-    uint16_t https_port, thrift_port; /* 0: none */
+    struct zk_endpoint own;    /* without a thrift_port, which only the leader advertises */
+    uint16_t thrift_port;      /* 0: none */
     struct stats *stats;
     const struct leadership *leadership; /* borrowed; initialized */
     /* lead_read_facts() may have news. */
@@ -34,8 +34,8 @@ int lead_new(const struct lead_config *c, struct lead **ret, struct buf *err_tex
 void lead_read_facts(struct lead *l, struct leadership_facts *f);
 /* After a step: brings the znodes into line with its output. */
 void lead_apply(struct lead *l);
-/* Gives up candidacy, advertisement and session, then calls cb. No other callback runs after the call. */
-void lead_close(struct lead *l, void (*cb)(void *arg), void *arg);
+/* Gives up candidacy, advertisement and session. No callback runs after the call. */
+void lead_close(struct lead *l);
 
 enum lead_who {
     LEAD_NOBODY, /* nobody, more than one, or unknown */
@@ -45,7 +45,12 @@ enum lead_who {
 /* The leader by its heartbeats, or else by its advertisement. *ret (may be NULL) is set for LEAD_OTHER and LEAD_US. */
 enum lead_who lead_who(const struct lead *l, struct zk_endpoint *ret);
 
-/* The other schedulers. Valid until the next pass of the loop. */
+/* The first `n_present` are registered; the rest were until lately. */
+struct schedulers_list {
+    struct zk_endpoint v[LIMIT_SCHEDULERS];
+    uint32_t n_present, n;
+};
+/* The other schedulers, for web pages whose own scheduler is gone. Valid until the next pass of the loop. */
 const struct schedulers_list *lead_others(const struct lead *l);
 
 /* A session that does not apply -zk_chroot_path. */

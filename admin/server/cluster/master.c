@@ -4,6 +4,7 @@
 #include "core/base/err.h"
 #include "core/base/logline.h"
 #include "mesos/master_probe.h"
+#include "net/handles.h"
 #include "net/libprocess.h"
 #include "zk/detector.h"
 #include "zk/group.h"
@@ -25,28 +26,22 @@ struct master {
     char *pid;      /* NULL: unknown */
     struct master_probe probe;
     bool unconfirmed; /* the session in which `pid` was detected is lost */
-    uv_timer_t retry;
+    uv_timer_t *retry;
     uv_getaddrinfo_t resolve;
     bool resolving, closing;
     struct zk_session *session; /* our own, or NULL */
     struct zk_detector *detector;
     struct upid registered[REGISTERED_MAX];
     unsigned n_registered;
-    unsigned parts; /* still closing */
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
-static void part_closed(struct master *m)
+/* A lookup in the pool may outlast master_close(). */
+static void free_unless_resolving(struct master *m)
 {
-    assert(m->parts > 0);
-    if (--m->parts) return;
-    void (*cb)(void *) = m->close_cb;
-    void *arg = m->close_arg;
+    if (m->resolving) return;
     free(m->address);
     free(m->pid);
     free(m);
-    if (cb) cb(arg);
 }
 
 static void report_master(struct master *m, const char *pid)
@@ -63,7 +58,7 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
     struct master *m = req->data;
     m->resolving = false;
     if (m->closing) {
-        part_closed(m);
+        free_unless_resolving(m);
     } else if (status == 0) {
         char ip[INET_ADDRSTRLEN];
         char pid[64];
@@ -76,7 +71,7 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
         if (!m->pid || strcmp(pid, m->pid) != 0) report_master(m, pid); /* the driver retries the same one itself */
     } else {
         logline(LOG_WARN, "master-unresolved", "address=%s reason=\"%s\"", m->address, uv_strerror(status));
-        uv_timer_start(&m->retry, on_retry, RETRY_MS, 0);
+        uv_timer_start(m->retry, on_retry, RETRY_MS, 0);
     }
     uv_freeaddrinfo(list);
 }
@@ -89,7 +84,7 @@ static void on_retry(uv_timer_t *t)
     struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_STREAM };
     m->resolve.data = m;
     m->resolving = uv_getaddrinfo(m->cfg.loop, &m->resolve, on_resolved, m->host, NULL, &hints) == 0;
-    if (!m->resolving) uv_timer_start(&m->retry, on_retry, RETRY_MS, 0);
+    if (!m->resolving) uv_timer_start(m->retry, on_retry, RETRY_MS, 0);
 }
 
 static void on_detected(const char *pid, void *arg)
@@ -165,16 +160,15 @@ int master_new(const struct master_config *c, struct master **ret)
     struct master *m = xcalloc(1, sizeof(*m));
     m->cfg = *c;
     m->address = xstrdup(c->address);
-    uv_timer_init(c->loop, &m->retry);
-    m->retry.data = m;
+    m->retry = loop_timer_new(c->loop, m);
     m->probe = (struct master_probe){ .on_response = c->on_response, .arg = c->arg };
     int rv = master_probe_open(&m->probe, c->lp);
     if (rv == 0 && strncmp(c->address, "zk://", 5) == 0)
         rv = detect(m);
     else
-        uv_timer_start(&m->retry, on_retry, 0, 0);
+        uv_timer_start(m->retry, on_retry, 0, 0);
     if (rv != 0)
-        master_close(m, NULL, NULL);
+        master_close(m);
     else
         *ret = m;
     return rv;
@@ -183,12 +177,12 @@ int master_new(const struct master_config *c, struct master **ret)
 /* With ZooKeeper nothing has to be done: the driver reconnects by itself, and another master is detected. */
 void master_lost(struct master *m)
 {
-    if (!m->detector) uv_timer_start(&m->retry, on_retry, RETRY_MS, 0);
+    if (!m->detector) uv_timer_start(m->retry, on_retry, RETRY_MS, 0);
 }
 
 void master_found(struct master *m)
 {
-    uv_timer_stop(&m->retry);
+    uv_timer_stop(m->retry);
 }
 
 const char *master_pid(const struct master *m)
@@ -200,28 +194,15 @@ void master_probe(struct master *m)
 {
     if (m->pid) master_probe_send(&m->probe, m->pid, uv_now(m->cfg.loop));
     /* The name may have been resolved long ago. */
-    if (m->probe.unanswered > 1 && !uv_is_active((uv_handle_t *)&m->retry)) master_lost(m);
+    if (m->probe.unanswered > 1 && !uv_is_active((uv_handle_t *)m->retry)) master_lost(m);
 }
 
-static void on_session_closed(void *arg)
-{
-    part_closed(arg);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-    part_closed(h->data);
-}
-
-void master_close(struct master *m, void (*cb)(void *arg), void *arg)
+void master_close(struct master *m)
 {
     m->closing = true;
-    m->close_cb = cb;
-    m->close_arg = arg;
-    m->parts = 1U + m->resolving + (m->session != NULL);
     master_probe_close(&m->probe);
     zk_detector_free(m->detector);
-    m->detector = NULL;
-    if (m->session) zk_session_close(m->session, on_session_closed, m);
-    uv_close((uv_handle_t *)&m->retry, on_timer_closed);
+    if (m->session) zk_session_close(m->session, NULL, NULL);
+    loop_handle_free(m->retry);
+    free_unless_resolving(m);
 }

@@ -42,7 +42,7 @@ const struct upid *master_registered(const struct master *m, unsigned index);
 bool master_is_elected(const struct master *m);
 /* See mesos/master_probe.h. */
 void master_probe(struct master *m);
-/* Calls cb when closed. No other callback runs after the call. */
-void master_close(struct master *m, void (*cb)(void *arg), void *arg);
+/* No callback runs after the call. */
+void master_close(struct master *m);
 
 #endif

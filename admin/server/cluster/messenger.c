@@ -2,6 +2,7 @@
 
 #include "core/base/err.h"
 #include "log/membership_wire.h"
+#include "net/handles.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -30,9 +31,7 @@ struct messenger {
     struct request *oldest;
     unsigned n_requests;
     uint64_t request_id; /* the N of the latest "__req_res__(N)" */
-    uv_timer_t expiry;   /* of the oldest request */
-    void (*close_cb)(void *arg);
-    void *close_arg;
+    uv_timer_t *expiry;  /* of the oldest request */
     struct stat *dropped, *expired;
 };
 
@@ -99,8 +98,8 @@ static void on_expiry(uv_timer_t *t)
 static void set_timer(struct messenger *m)
 {
     uint64_t now = uv_now(m->c.loop);
-    if (!m->oldest || uv_is_active((uv_handle_t *)&m->expiry)) return;
-    uv_timer_start(&m->expiry, on_expiry, m->oldest->expires_ms > now ? m->oldest->expires_ms - now : 0, 0);
+    if (!m->oldest || uv_is_active((uv_handle_t *)m->expiry)) return;
+    uv_timer_start(m->expiry, on_expiry, m->oldest->expires_ms > now ? m->oldest->expires_ms - now : 0, 0);
 }
 
 static void append_request(struct messenger *m, struct request *r)
@@ -240,30 +239,19 @@ int messenger_new(const struct messenger_config *c, struct messenger **ret)
         m->dropped = stats_int(c->stats, "log_messages_dropped");
         m->expired = stats_int(c->stats, "log_requests_unanswered");
     }
-    uv_timer_init(c->loop, &m->expiry);
-    m->expiry.data = m;
+    m->expiry = loop_timer_new(c->loop, m);
     log_set_sender(c->log, send_message, m);
     *ret = m;
     return 0;
 }
 
-static void on_closed(uv_handle_t *h)
+void messenger_close(struct messenger *m)
 {
-    struct messenger *m = h->data;
-    void (*cb)(void *arg) = m->close_cb;
-    void *arg = m->close_arg;
-    free(m);
-    cb(arg);
-}
-
-void messenger_close(struct messenger *m, void (*cb)(void *arg), void *arg)
-{
-    m->close_cb = cb;
-    m->close_arg = arg;
     while (m->oldest) expire_oldest(m);
     lp_terminate(m->replica);
     lp_terminate(m->stamped);
     lp_terminate(m->network);
     log_set_sender(m->c.log, NULL, NULL);
-    uv_close((uv_handle_t *)&m->expiry, on_closed);
+    loop_handle_free(m->expiry);
+    free(m);
 }

@@ -34,8 +34,8 @@ struct messenger_config {
 
 /* ERR_EXISTS: lp has these processes already. */
 int messenger_new(const struct messenger_config *c, struct messenger **ret);
-/* The log sends nothing from now on, and no callback but cb runs after the call. */
-void messenger_close(struct messenger *m, void (*cb)(void *arg), void *arg);
+/* The log sends nothing from now on, and no callback runs after the call. */
+void messenger_close(struct messenger *m);
 
 /* The process id under which peers reach this replica. */
 const struct upid *messenger_self(const struct messenger *m);

@@ -439,10 +439,9 @@ static void stats_init(struct peers *p)
     p->flag_outdated = stats_int(p->c.stats, "log_quorum_flag_outdated");
 }
 
-static void on_part_closed(void *arg)
+static void on_timer_closed(uv_handle_t *h)
 {
-    struct peers *p = arg;
-    if (--p->open_parts) return;
+    struct peers *p = h->data;
     void (*cb)(void *arg) = p->close_cb;
     void *cb_arg = p->close_arg;
     members_release(&p->members);
@@ -452,14 +451,8 @@ static void on_part_closed(void *arg)
     if (cb) cb(cb_arg);
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-    on_part_closed(h->data);
-}
-
 void peers_close(struct peers *p, void (*cb)(void *arg), void *arg)
 {
-    assert(!p->open_parts);
     if (p->role != OBSERVER || is_settled(p)) peers_mark_directory(p);
     p->registration = ENDED;
     p->close_cb = cb;
@@ -471,8 +464,7 @@ void peers_close(struct peers *p, void (*cb)(void *arg), void *arg)
     datanode_free(p->succession_node);
     zk_group_free(p->zk_group);
     zk_unlisten(p->listener);
-    p->open_parts = 2;
-    messenger_close(p->messenger, on_part_closed, p);
+    messenger_close(p->messenger);
     uv_close((uv_handle_t *)&p->timer, on_timer_closed);
 }
 

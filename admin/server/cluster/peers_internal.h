@@ -57,7 +57,6 @@ struct peers {
     uv_timer_t timer;
     bool logged_uninitialized, logged_fetch;
     unsigned warned_quorum; /* the quorum size that the flag was last compared with */
-    unsigned open_parts;
     void (*close_cb)(void *arg);
     void *close_arg;
     struct stat *member_count, *malformed, *epoch, *voters, *vacancies, *flag_outdated;

@@ -28,9 +28,6 @@ struct standby {
     uv_timer_t timer;     /* the next step */
     struct buf waits_for; /* the reason that was logged last */
     uint64_t next_ping_ms;
-    unsigned open_parts;
-    void (*leave_cb)(void *arg);
-    void *leave_arg;
     void (*close_cb)(void *arg);
     void *close_arg;
 };
@@ -253,12 +250,10 @@ int standby_change_replicas(struct standby *s, struct reconfigure_goal goal, rep
 
 /* ---- beginning and end ---- */
 
-static void init_leadership(struct standby *s)
+static void init_leadership(struct standby *s, const struct zk_endpoint *own)
 {
     const struct flags *f = s->c.flags;
-    struct zk_endpoint own = { .port = s->c.http_port, .https_port = s->c.https_port };
-    (void)snprintf(own.host, sizeof(own.host), "%s", s->c.hostname);
-    zk_service_write(&s->service, &own, "http", ZK_OUR_READERS);
+    zk_service_write(&s->service, own, "http", ZK_OUR_READERS);
 
     struct leadership_config c = { .process = zk_process_id(s->c.seed),
                                    .quorum = (unsigned)flag_int(f, FLAG_native_log_quorum_size),
@@ -272,13 +267,11 @@ static void init_leadership(struct standby *s)
     leadership_init(&s->leadership, &c, heartbeats_now_ms());
 }
 
-static int open_lead(struct standby *s, struct buf *err_text)
+static int open_lead(struct standby *s, const struct zk_endpoint *own, struct buf *err_text)
 {
     struct lead_config c = { .loop = s->c.loop,
                              .flags = s->c.flags,
-                             .host = s->c.hostname,
-                             .port = s->c.http_port,
-                             .https_port = s->c.https_port,
+                             .own = *own,
                              .thrift_port = s->c.thrift_port,
                              .stats = s->c.stats,
                              .leadership = &s->leadership,
@@ -323,9 +316,12 @@ int standby_new(const struct standby_config *c, struct standby **ret, struct buf
     s->c = *c;
     uv_timer_init(c->loop, &s->timer);
     s->timer.data = s;
-    init_leadership(s);
+
+    struct zk_endpoint own = { .port = c->http_port, .https_port = c->https_port };
+    size_t host_bytes = (size_t)snprintf(own.host, sizeof(own.host), "%s", c->hostname);
+    init_leadership(s, &own);
     if (!settings_zookeeper(c->flags)) return 0;
-    int err = open_lead(s, err_text);
+    int err = host_bytes < sizeof(own.host) ? open_lead(s, &own, err_text) : ERR_INVALID;
     if (!err && flag_text(c->flags, FLAG_native_log_zk_group_path)) err = open_peers(s, err_text);
     if (err) return err;
     s->binding = binding_new(&(struct binding_config){ .zk = lead_session(s->lead),
@@ -351,48 +347,30 @@ void standby_stop(struct standby *s)
 static void on_left(void *arg)
 {
     struct standby *s = arg;
+    if (s->lead) lead_close(s->lead);
     s->peers = NULL;
-    s->leave_cb(s->leave_arg);
+    s->lead = NULL;
+    s->close_cb(s->close_arg);
 }
 
-void standby_leave(struct standby *s, void (*cb)(void *arg), void *arg)
+void standby_close(struct standby *s, void (*cb)(void *arg), void *arg)
 {
     standby_stop(s);
     binding_free(s->binding);
-    s->binding = NULL;
-    s->leave_cb = cb;
-    s->leave_arg = arg;
+    uv_close((uv_handle_t *)&s->timer, NULL);
+    s->close_cb = cb;
+    s->close_arg = arg;
     if (s->peers)
         peers_close(s->peers, on_left, s);
     else
         on_left(s);
 }
 
-static void on_part_closed(void *arg)
+void standby_free(struct standby *s)
 {
-    struct standby *s = arg;
-    if (--s->open_parts) return;
-    void (*cb)(void *arg) = s->close_cb;
-    void *cb_arg = s->close_arg;
     buf_release(&s->waits_for);
     buf_release(&s->service);
     free(s);
-    cb(cb_arg);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-    on_part_closed(h->data);
-}
-
-void standby_close(struct standby *s, void (*cb)(void *arg), void *arg)
-{
-    assert(!s->peers);
-    s->close_cb = cb;
-    s->close_arg = arg;
-    s->open_parts = 1U + (s->lead != NULL);
-    uv_close((uv_handle_t *)&s->timer, on_timer_closed);
-    if (s->lead) lead_close(s->lead, on_part_closed, s);
 }
 
 const struct leadership *standby_leadership(const struct standby *s)

@@ -60,10 +60,11 @@ bool standby_accepts(const struct standby *s);
 int standby_change_replicas(struct standby *s, struct reconfigure_goal goal, replica_command_cb *cb, void *arg);
 /* Gives up the lease. No callback runs after this call. */
 void standby_stop(struct standby *s);
-/* Leaves the group of the log's replicas. After cb, log and libprocess are not used any more. */
-void standby_leave(struct standby *s, void (*cb)(void *arg), void *arg);
-/* After standby_leave(): gives up leadership and the ZooKeeper session, so that another scheduler can lead. */
+/* Leaves the group of the log's replicas, and then gives up the ZooKeeper session, so that another scheduler can lead.
+ * After cb, log and libprocess are not used any more. */
 void standby_close(struct standby *s, void (*cb)(void *arg), void *arg);
+/* After the loop has ended. */
+void standby_free(struct standby *s);
 
 const struct leadership *standby_leadership(const struct standby *s);
 /* NULL: a single scheduler. */

@@ -1,6 +1,7 @@
 #include "admin/server/process/slastats.h"
 
 #include "core/base/alloc.h"
+#include "net/handles.h"
 
 #include <stdlib.h>
 
@@ -10,9 +11,9 @@
 struct slastats {
     struct slastats_config c;
     const struct store *store;
-    uv_timer_t timer;
+    uv_timer_t *timer;
     uv_work_t work;
-    bool working, closing, timer_closed;
+    bool working, closing;
     struct image *image;
     struct sla_window window;
     struct sla_memory memory;       /* for the thread pool while `working` */
@@ -59,7 +60,7 @@ static void show_part(uv_timer_t *t)
 
 static void free_if_closed(struct slastats *s)
 {
-    if (!s->timer_closed || s->working) return;
+    if (!s->closing || s->working) return;
     sla_metrics_release(&s->shown);
     sla_metrics_release(&s->next);
     sla_memory_release(&s->memory);
@@ -83,7 +84,7 @@ static void after_pool(uv_work_t *w, int status)
     if (s->closing)
         free_if_closed(s);
     else
-        show_part(&s->timer);
+        show_part(s->timer);
 }
 
 static void on_interval(uv_timer_t *t)
@@ -118,26 +119,19 @@ struct slastats *slastats_new(const struct slastats_config *c)
     struct slastats *s = xcalloc(1, sizeof(*s));
     s->c = *c;
     s->duration = stats_timer(c->stats, "sla_stats_computation", "nanos");
-    uv_timer_init(c->loop, &s->timer);
-    s->timer.data = s;
+    s->timer = loop_timer_new(c->loop, s);
     return s;
 }
 
 void slastats_start(struct slastats *s, const struct store *store)
 {
     s->store = store;
-    uv_timer_start(&s->timer, on_interval, (uint64_t)s->c.interval_ms, 0);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-    struct slastats *s = h->data;
-    s->timer_closed = true;
-    free_if_closed(s);
+    uv_timer_start(s->timer, on_interval, (uint64_t)s->c.interval_ms, 0);
 }
 
 void slastats_close(struct slastats *s)
 {
     s->closing = true;
-    uv_close((uv_handle_t *)&s->timer, on_timer_closed);
+    loop_handle_free(s->timer);
+    free_if_closed(s);
 }

@@ -496,7 +496,7 @@ void usage_history_stop(struct usage_history *h)
 {
     if (!h) return;
     h->is_stopping = true;
-    sampler_close(h->sampler);
+    sampler_stop(h->sampler);
     uv_close((uv_handle_t *)&h->timer, NULL);
     h->tick_ms = now_ms(h);
     note_absence(h, INT64_MAX);
@@ -512,6 +512,7 @@ void usage_history_free(struct usage_history *h)
         report_free(r);
     }
     while (h->series.first) forget_series(h, (struct series *)h->series.first);
+    sampler_free(h->sampler);
     buf_release(&h->arrival.file);
     free(h->directory);
     free(h);

@@ -23,7 +23,7 @@ int runner_new(const struct runner_config *c, struct runner **ret)
     r->work_dir = xstrdup(c->work_dir);
     r->config.work_dir = r->work_dir;
     r->rng.state = c->seed ^ 0x72756e6e6572;
-    (void)http_client_new(c->loop, &r->client);
+    r->client = http_client_new(c->loop);
     engine_init(&r->engine, c->loop, c->guard, r->client, c->engine, r->work_dir);
     r->engine.is_server = c->is_server;
 

@@ -283,8 +283,8 @@ void master_disconnect(void)
 /* ---- the SLA coordinator ---- */
 
 struct decision {
-    uv_timer_t timer; /* first, so that the handle's address is the block's */
-    uint64_t request;
+    uv_timer_t timer;             /* first, so that the handle's address is the block's */
+    struct http_request *request; /* NULL: abandoned */
     int status;
     bool agrees;
 };
@@ -297,7 +297,7 @@ static void free_decision(uv_handle_t *h)
 static void send_decision(uv_timer_t *t)
 {
     const struct decision *d = (struct decision *)t;
-    struct http_request *r = http_find(master.coordinator, d->request);
+    struct http_request *r = d->request;
     const char *body = d->agrees ? "{\"drain\":true}" : "{\"drain\":false}";
     if (r) http_respond(r, d->status, "application/json", NULL, 0, body, strlen(body));
     uv_close((uv_handle_t *)t, free_decision);
@@ -309,7 +309,8 @@ static void on_coordinator_request(struct http_request *r, void *arg)
     struct world *w = &master.s->c.w;
     struct decision *d = xcalloc(1, sizeof(*d));
     truth_advance(&master.s->truth);
-    d->request = r->id;
+    d->request = r;
+    r->user = d;
     d->status = world_chance(w, 100) ? 503 : 200;
     d->agrees = d->status == 200 && coordinator_decides(&master.s->consents, r->target, &w->rng);
 
@@ -317,10 +318,11 @@ static void on_coordinator_request(struct http_request *r, void *arg)
     uv_timer_start(&d->timer, send_decision, world_between(w, 1, 2000), 0);
 }
 
-/* send_decision() finds out by itself. */
+/* The timer still frees the decision. */
 static void on_coordinator_abandoned(struct http_request *r, void *arg)
 {
-    (void)r, (void)arg;
+    (void)arg;
+    ((struct decision *)r->user)->request = NULL;
 }
 
 /* ---- the process ---- */

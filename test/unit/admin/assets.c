@@ -69,7 +69,7 @@ static void start(struct fixture *f)
     uv_loop_init(&f->loop);
     assert_int_equal(http_server_new(&f->loop, &c, &f->server), 0);
     assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
-    assert_int_equal(http_client_new(&f->loop, &f->client), 0);
+    f->client = http_client_new(&f->loop);
 }
 
 static void on_closed(void *arg)

@@ -146,7 +146,7 @@ static void test_usage(void **state)
 struct fixture {
     uv_loop_t loop;
     struct agents *agents;
-    struct sandbox *sandbox;
+    struct sandbox sandbox;
     struct http_server *server, *mesos;
     uint16_t agent_port; /* that the master names */
     bool silent;         /* the agent does not answer */
@@ -164,17 +164,17 @@ static void on_client(struct http_request *r, void *arg)
     if (str_eq(r->path, STR("/list"))) q.want = SANDBOX_LIST;
     q.client = addr_ip(&r->peer);
     q.not_found = "There is no such file";
-    sandbox_serve(f->sandbox, r, &q);
+    sandbox_serve(&f->sandbox, r, &q);
 }
 
 static void on_abandoned(struct http_request *r, void *arg)
 {
-    assert_true(sandbox_abandoned(((struct fixture *)arg)->sandbox, r));
+    assert_true(sandbox_abandoned(&((struct fixture *)arg)->sandbox, r));
 }
 
 static void on_drain(struct http_request *r, void *arg)
 {
-    sandbox_drained(((struct fixture *)arg)->sandbox, r);
+    sandbox_drained(&((struct fixture *)arg)->sandbox, r);
 }
 
 static void answer_list(struct fixture *f, struct buf *out)
@@ -236,7 +236,7 @@ static struct fixture *start(void)
     char pid[40];
     uv_loop_init(&f->loop);
     f->agents = agents_new(&f->loop, NULL);
-    f->sandbox = sandbox_new(&f->loop, f->agents);
+    f->sandbox = (struct sandbox){ .loop = &f->loop, .agents = f->agents };
     serve(f, (struct http_server_config){ .on_request = on_client, .on_abandoned = on_abandoned, .on_drain = on_drain },
           &f->server);
     f->agent_port = serve(f, (struct http_server_config){ .on_request = on_mesos, .on_abandoned = ignore }, &f->mesos);
@@ -255,7 +255,6 @@ static void stop(struct fixture *f)
     http_server_close(f->server, on_closed, f);
     http_server_close(f->mesos, on_closed, f);
     agents_close(f->agents);
-    sandbox_close(f->sandbox);
     uv_run(&f->loop, UV_RUN_DEFAULT);
     assert_int_equal(f->closed, 2);
     assert_int_equal(uv_loop_close(&f->loop), 0);

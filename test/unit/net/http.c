@@ -66,11 +66,8 @@ static void answers_leave_in_request_order(void **state)
                               "HTTP/1.1\r\nHost: x\r\n\r\n"
                               "GET /big/100000 HTTP/1.1\r\nHost: x\r\n\r\nGET /later?2 HTTP/1.1\r\nHost: x\r\n\r\n"));
     assert_true(RUN_UNTIL(&f->loop, f->n_pending == 3));
-    uint64_t id = f->pending[1]->id;
-    assert_ptr_equal(http_find(f->server, id), f->pending[1]);
     answer_text(f->pending[2], "two");
     answer_text(f->pending[1], "one");
-    assert_null(http_find(f->server, id));
     peer_poll(&p);
     assert_int_equal(p.in.len, 0);
     answer_text(f->pending[0], "zero");
@@ -352,12 +349,10 @@ static void abandoned_requests(void **state)
     assert_true(peer_send(&p, "GET /later HTTP/1.1\r\nHost: x\r\n\r\nGET /later HTTP/1.1\r\nHost: x\r\n\r\nGET /later "
                               "HTTP/1.1\r\nHost: x\r\n\r\n"));
     assert_true(RUN_UNTIL(&f->loop, f->n_pending == 3));
-    uint64_t id = f->pending[0]->id;
     answer_text(f->pending[2], "x"); /* answered, so it is not abandoned */
     peer_reset(&p);
     assert_true(RUN_UNTIL(&f->loop, f->n_closed == 1));
     assert_int_equal(f->n_abandoned, 2);
-    assert_null(http_find(f->server, id));
     assert_true(peer_send(&q, "GET /later HTTP/1.1\r\nHost: x\r\n\r\n"));
     assert_true(RUN_UNTIL(&f->loop, f->n_pending == 4));
     struct fixture *same = f;

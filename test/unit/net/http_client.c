@@ -33,7 +33,7 @@ static struct fixture *start(void)
 {
     struct fixture *f = xcalloc(1, sizeof *f);
     uv_loop_init(&f->loop);
-    assert_int_equal(http_client_new(&f->loop, &f->client), 0);
+    f->client = http_client_new(&f->loop);
     f->listener = peer_listen(&f->port, 50);
     return f;
 }

@@ -58,7 +58,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct fixture *f = *state;
-    if (f->poster) http_poster_close(f->poster, NULL, NULL);
+    if (f->poster) http_poster_close(f->poster);
     http_server_close(f->server, NULL, NULL);
     uv_run(&f->loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&f->loop), 0);
@@ -211,7 +211,7 @@ static void closed_while_posting(void **state)
     assert_true(RUN_UNTIL(&f->loop, f->seen.len));
     start(f, "http://localhost:%u/", 5000); /* is looking up the name */
     start(f, "", 5000);
-    http_poster_close(f->poster, NULL, NULL);
+    http_poster_close(f->poster);
     f->poster = NULL;
     uv_run(&f->loop, UV_RUN_NOWAIT);
     assert_int_equal(f->answers, 0);

@@ -68,7 +68,7 @@ static struct fixture *start(bool allow_plain)
     struct http_server_config c = { .tls = f->serves, .hosts = &f->hosts, .on_request = on_request, .arg = f };
     assert_int_equal(http_server_new(&f->loop, &c, &f->server), 0);
     assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
-    assert_int_equal(http_client_new(&f->loop, &f->client), 0);
+    f->client = http_client_new(&f->loop);
     return f;
 }
 

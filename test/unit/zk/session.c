@@ -389,8 +389,7 @@ static void stand(struct candidate *c, struct zk_session *z, uint16_t port, cons
 {
     struct zk_election_config cfg = { .session = z,
                                       .path = "/aurora/scheduler",
-                                      .host = "10.0.0.1",
-                                      .port = port,
+                                      .self = { .host = "10.0.0.1", .port = port },
                                       .endpoint_name = "http",
                                       .uuid = uuid,
                                       .on_elected = on_elected,
