@@ -14,7 +14,7 @@
 struct secure {
     struct channel *ch;
     struct tls_session *session;
-    uv_timer_t timer;         /* limits the handshake; later, delivers what came while the caller did not read */
+    uv_timer_t *timer;        /* limits the handshake; later, delivers what came while the caller did not read */
     struct buf plain[2];      /* the write under way, as far as it is not encrypted */
     size_t encrypted;         /* of the first of them */
     uv_getnameinfo_t *lookup; /* of the peer's name, during which nothing is read; NULL: none */

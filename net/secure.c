@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "net/addr.h"
+#include "net/handles.h"
 
 #include <stdlib.h>
 
@@ -143,7 +144,7 @@ static void fail(struct secure *s, int err, const char *why)
     bool connecting = !s->is_open && !s->accepted;
     ch->error = why;
     s->session->state = TLS_FAILED;
-    uv_timer_stop(&s->timer);
+    uv_timer_stop(s->timer);
     (void)send_more(s);
     secure_sent(ch, err);
     if (ch->is_closing) return;
@@ -158,7 +159,7 @@ static void deliver(struct secure *s);
 static void open_channel(struct secure *s)
 {
     s->is_open = true;
-    uv_timer_stop(&s->timer);
+    uv_timer_stop(s->timer);
     secure_sent(s->ch, 0);
     if (!s->accepted) s->ch->handlers->on_connected(s->ch, 0);
 }
@@ -228,9 +229,8 @@ void secure_start(struct channel *ch, bool accepted)
     s->ch = ch;
     s->accepted = accepted;
     s->session = accepted ? tls_accept(ch->tls) : tls_connect(ch->tls, &ch->peer, ch->host);
-    uv_timer_init(ch->tcp.loop, &s->timer);
-    s->timer.data = s;
-    uv_timer_start(&s->timer, on_timeout, LIMIT_TLS_HANDSHAKE_MS, 0);
+    s->timer = loop_timer_new(ch->tcp.loop, s);
+    uv_timer_start(s->timer, on_timeout, LIMIT_TLS_HANDSHAKE_MS, 0);
     if (accepted) return;
     shake(s);
     socket_read(ch);
@@ -288,7 +288,7 @@ static void on_wake(uv_timer_t *t)
 void secure_wake(struct channel *ch)
 {
     struct secure *s = ch->secure;
-    if (s->is_open && (s->session->in.len || s->session->state != TLS_OPEN)) uv_timer_start(&s->timer, on_wake, 0, 0);
+    if (s->is_open && (s->session->in.len || s->session->state != TLS_OPEN)) uv_timer_start(s->timer, on_wake, 0, 0);
 }
 
 /* Without the peer's goodbye, an attacker may have cut off the end. A server can ignore that, since requests carry
@@ -309,16 +309,6 @@ void secure_lost(struct channel *ch, int err)
 
 /* ---- the end ---- */
 
-static void on_timer_closed(uv_handle_t *h)
-{
-    struct secure *s = h->data;
-    struct channel *ch = s->ch;
-    drop_write(s);
-    tls_session_free(s->session);
-    free(s);
-    ch->handlers->on_closed(ch);
-}
-
 void secure_free(struct channel *ch)
 {
     uv_getnameinfo_t *lookup = ch->secure->lookup;
@@ -326,5 +316,9 @@ void secure_free(struct channel *ch)
         lookup->data = NULL;
         (void)uv_cancel((uv_req_t *)lookup);
     }
-    uv_close((uv_handle_t *)&ch->secure->timer, on_timer_closed);
+    loop_handle_free(ch->secure->timer);
+    drop_write(ch->secure);
+    tls_session_free(ch->secure->session);
+    free(ch->secure);
+    ch->handlers->on_closed(ch);
 }

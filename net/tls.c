@@ -1,5 +1,6 @@
 #include "net/tls.h"
 
+#include "core/base/arena.h"
 #include "core/base/err.h"
 
 #include <openssl/err.h>
@@ -11,7 +12,8 @@
 #include <stdlib.h>
 
 struct tls {
-    struct tls_config cfg; /* with strings of our own */
+    struct tls_config cfg;
+    struct arena strings; /* of cfg */
     SSL_CTX *ctx;
     SSL_CTX *next; /* loaded, but not in force; NULL: none */
     struct tls_validity validity, next_validity;
@@ -117,9 +119,9 @@ static bool has_expired(const SSL_CTX *ctx)
     return cert && X509_cmp_current_time(X509_get0_notAfter(cert)) < 0;
 }
 
-static const char *copy(const char *text)
+static const char *copy(struct tls *t, const char *text)
 {
-    return text ? xstrdup(text) : NULL;
+    return text ? arena_str(&t->strings, str_c(text)).p : NULL;
 }
 
 int tls_new(const struct tls_config *c, struct tls **ret, struct buf *err_text)
@@ -132,12 +134,12 @@ int tls_new(const struct tls_config *c, struct tls **ret, struct buf *err_text)
     struct tls *t = xcalloc(1, sizeof(*t));
     t->ctx = ctx;
     t->cfg = *c;
-    t->cfg.cert_file = copy(c->cert_file);
-    t->cfg.key_file = copy(c->key_file);
-    t->cfg.ca_file = copy(c->ca_file);
-    t->cfg.ca_dir = copy(c->ca_dir);
-    t->cfg.ciphers = copy(c->ciphers);
-    t->cfg.curves = copy(c->curves);
+    t->cfg.cert_file = copy(t, c->cert_file);
+    t->cfg.key_file = copy(t, c->key_file);
+    t->cfg.ca_file = copy(t, c->ca_file);
+    t->cfg.ca_dir = copy(t, c->ca_dir);
+    t->cfg.ciphers = copy(t, c->ciphers);
+    t->cfg.curves = copy(t, c->curves);
     t->validity = validity;
     *ret = t;
     return 0;
@@ -181,12 +183,7 @@ void tls_free(struct tls *t)
     if (!t) return;
     SSL_CTX_free(t->ctx);
     SSL_CTX_free(t->next);
-    free((char *)t->cfg.cert_file);
-    free((char *)t->cfg.key_file);
-    free((char *)t->cfg.ca_file);
-    free((char *)t->cfg.ca_dir);
-    free((char *)t->cfg.ciphers);
-    free((char *)t->cfg.curves);
+    arena_release(&t->strings);
     free(t->server_name);
     free(t);
 }

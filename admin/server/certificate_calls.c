@@ -17,10 +17,8 @@ int certificate_calls_open(struct app *a, struct buf *err_text)
     uint32_t n;
     struct str bad;
     const struct str *networks = flag_list(a->flags, FLAG_trusted_edges, &n);
-    if (proxies_init(&a->trusted_edges, networks, n, &bad) != 0) {
-        buf_addf(err_text, "flag -trusted_edges: '%.*s' is not an address or a network", STR_ARG(bad));
-        return ERR_INVALID;
-    }
+    if (proxies_init(&a->trusted_edges, networks, n, &bad) != 0)
+        return flags_error(err_text, "flag -trusted_edges: '%.*s' is not an address or a network", STR_ARG(bad));
 
     struct issuer_config c = { .loop = a->loop,
                                .flags = a->flags,

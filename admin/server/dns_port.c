@@ -80,20 +80,17 @@ static int listen_for_queries(struct dns_port *d, struct buf *err_text)
 
 int dns_port_open(struct app *a, struct buf *err_text)
 {
-    if (!flag_text(a->flags, FLAG_dns_port) && a->settings->sched.job_addresses.n) {
-        buf_adds(err_text, "flag -job_addresses: needs -dns_port, at which tasks look the addresses up");
-        return ERR_INVALID;
-    }
+    if (!flag_text(a->flags, FLAG_dns_port) && a->settings->sched.job_addresses.n)
+        return flags_error(err_text, "flag -job_addresses: needs -dns_port, at which tasks look the addresses up");
     if (!flag_text(a->flags, FLAG_dns_port)) {
         if (a->flags->v[FLAG_dns_domain].given)
             logline(LOG_WARN, "no-effect", "flag=dns_domain reason=\"it needs -dns_port\"");
         return 0;
     }
-    if (flag_bool(a->flags, FLAG_private_reads) && !flag_bool(a->flags, FLAG_public_dns)) {
-        buf_adds(err_text, "flag -dns_port: cannot be combined with -private_reads, because DNS has no authentication"
+    if (flag_bool(a->flags, FLAG_private_reads) && !flag_bool(a->flags, FLAG_public_dns))
+        return flags_error(err_text,
+                           "flag -dns_port: cannot be combined with -private_reads, because DNS has no authentication"
                            "; -public_dns allows it");
-        return ERR_INVALID;
-    }
 
     struct dns_port *d = a->dns = xcalloc(1, sizeof(*d));
     d->app = a;
@@ -109,8 +106,8 @@ int dns_port_open(struct app *a, struct buf *err_text)
                                   .is_current = is_current,
                                   .arg = d };
     if (responder_new(&c, &d->responder) == 0) return listen_for_queries(d, err_text);
-    buf_addf(err_text, "flag -dns_domain: must be a domain name such as aurora.example.com (got '%s')", c.domain);
-    return ERR_INVALID;
+    return flags_error(err_text, "flag -dns_domain: must be a domain name such as aurora.example.com (got '%s')",
+                       c.domain);
 }
 
 uint16_t dns_port_number(const struct dns_port *d)

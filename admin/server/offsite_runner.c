@@ -177,10 +177,8 @@ int offsite_runner_open(struct app *a, struct buf *err_text)
         offsite_set_traits(a->sched, (struct offsite_traits){ .is_given_up = is_read_only });
         return 0;
     }
-    if (!is_read_only && !flag_text(a->flags, FLAG_backup_dir)) {
-        buf_adds(err_text, "flag -offsite_file needs -backup_dir, from which the state is copied");
-        return ERR_INVALID;
-    }
+    if (!is_read_only && !flag_text(a->flags, FLAG_backup_dir))
+        return flags_error(err_text, "flag -offsite_file needs -backup_dir, from which the state is copied");
 
     struct arena scratch = { 0 };
     struct offsite_file file;

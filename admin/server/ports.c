@@ -471,10 +471,8 @@ static int env_port(const char *name, uint16_t *ret, struct buf *err_text)
     if (!text || !*text) return 0;
     char *end;
     unsigned long v = strtoul(text, &end, 10);
-    if (*end || *text < '0' || *text > '9' || v > 65535) {
-        buf_addf(err_text, "%s: '%s' is not a port", name, text);
-        return ERR_INVALID;
-    }
+    if (*end || *text < '0' || *text > '9' || v > 65535)
+        return flags_error(err_text, "%s: '%s' is not a port", name, text);
     *ret = (uint16_t)v;
     return 0;
 }

@@ -227,8 +227,7 @@ static struct str remove_notice(struct notice_filter *f, struct str data, struct
     if (str_has_prefix(text, notice.p)) text = (struct str){ text.p + notice.n, text.n - notice.n };
     struct buf encoded = { 0 };
     text_base64(&encoded, text, true);
-    data = buf_take(&encoded, a);
-    return data;
+    return buf_take(&encoded, a);
 }
 
 int agent_convert_output(struct str record, struct notice_filter *filter, struct buf *out)

@@ -37,14 +37,14 @@ struct visit {
     bool is_busy;
     uint32_t agent; /* in the list */
     struct agent_facts facts;
-    struct access_probe probe;
+    unsigned attempt; /* of probe_access() */
     struct http_header headers[2];
 };
 
 struct agent_survey {
     struct survey_config c;
     struct agents *agents;     /* its own, so that the age of the pages' list does not depend on surveys */
-    struct tls *anonymous_tls; /* for access_probe */
+    struct tls *anonymous_tls; /* without a certificate, for probe_access(); NULL if Mesos has no TLS */
     uv_timer_t *timer;
     struct survey_results results;
 
@@ -150,22 +150,72 @@ static enum survey_outcome outcome_of(const struct http_call *c, int err)
     return c->status == 200 ? SURVEY_READ : SURVEY_MALFORMED;
 }
 
-/* The last part of a visit, whose request has ended with this outcome. */
-static void probe_access(struct agent_survey *s, struct visit *v, enum survey_outcome outcome,
-                         void (*done)(struct access_probe *p, enum access access))
+/* ---------------- access without a login or a certificate ---------------- */
+
+/* Mesos has one flag for the logins of /flags and /files, and another for those of /api/v1, which also reads. A server
+ * with TLS may accept connections without it. */
+static const struct {
+    const char *target;
+    bool has_tls;
+} attempts[] = { { "/flags", false }, { "/api/v1", false }, { "/flags", true }, { "/api/v1", true } };
+enum { N_ATTEMPTS = sizeof(attempts) / sizeof(*attempts) };
+
+static void on_access(struct agent_survey *s, struct visit *v, enum access access);
+static void attempt_access(struct agent_survey *s, struct visit *v);
+
+static void on_attempt(struct agent_survey *s, struct visit *v, int err)
 {
-    v->probe = (struct access_probe){ .call = { .data = s, .ip = v->call.ip, .port = v->call.port },
-                                      .client = agents_client(s->agents),
-                                      .tls = s->anonymous_tls,
-                                      .is_closing = &s->is_closing,
-                                      .done = done };
+    /* Mesos checks the login first, so its 405 for a GET of /api/v1 shows that it needs none. */
+    if (err == ERR_TOO_BIG || (!err && v->call.status != 401 && v->call.status != 403)) {
+        on_access(s, v, ACCESS_OPEN);
+        return;
+    }
+
+    /* Only TLS denies access by closing the connection. */
+    if (err == ERR_TIMEOUT || (err && !s->anonymous_tls)) {
+        on_access(s, v, ACCESS_UNKNOWN);
+        return;
+    }
+    v->attempt++;
+    attempt_access(s, v);
+}
+
+/* Repeats the visit's last call, to another target and without credentials. */
+static void attempt_access(struct agent_survey *s, struct visit *v)
+{
+    if (v->attempt == N_ATTEMPTS || (attempts[v->attempt].has_tls && !s->anonymous_tls)) {
+        on_access(s, v, ACCESS_CLOSED);
+        return;
+    }
+
+    v->on_response = on_attempt;
+    v->call.tls = attempts[v->attempt].has_tls ? s->anonymous_tls : NULL;
+    v->call.method = "GET";
+    v->call.target = attempts[v->attempt].target;
+    v->call.n_headers = 0;
+    v->call.body = (struct str){ 0 };
+    if (http_client_call(agents_client(s->agents), &v->call)) on_access(s, v, ACCESS_UNKNOWN);
+}
+
+/* The last part of a visit, whose request has ended with this outcome. */
+static void probe_access(struct agent_survey *s, struct visit *v, enum survey_outcome outcome)
+{
     struct str login = s->stage == STAGE_AGENTS ? s->c.agent_login : s->c.master_login;
+    v->attempt = 0;
     if (outcome != SURVEY_READ)
-        done(&v->probe, ACCESS_UNKNOWN);
+        on_access(s, v, ACCESS_UNKNOWN);
     else if (!s->c.tls && !login.p)
-        done(&v->probe, ACCESS_OPEN); /* the scheduler itself has read without credentials */
+        on_access(s, v, ACCESS_OPEN); /* the scheduler itself has read without credentials */
     else
-        access_probe_run(&v->probe);
+        attempt_access(s, v);
+}
+
+const char *access_name(enum access access)
+{
+    static const char *const names[] = {
+        [ACCESS_UNKNOWN] = "unknown", [ACCESS_OPEN] = "open", [ACCESS_CLOSED] = "closed"
+    };
+    return names[access];
 }
 
 /* ---------------- the end of a survey ---------------- */
@@ -249,14 +299,6 @@ static void ask_for_report(struct agent_survey *s, struct visit *v)
                        on_report);
 }
 
-static void on_agent_access(struct access_probe *p, enum access access)
-{
-    struct agent_survey *s = p->call.data;
-    struct visit *v = container_of(p, struct visit, probe);
-    s->results.agents[v->agent].access = access;
-    ask_for_report(s, v);
-}
-
 static void finish_visit(struct agent_survey *s, struct visit *v, enum survey_outcome outcome)
 {
     struct surveyed *agent = &s->results.agents[v->agent];
@@ -268,7 +310,7 @@ static void finish_visit(struct agent_survey *s, struct visit *v, enum survey_ou
         agent->read_ms = uv_now(s->c.loop);
         add_to_worst(&s->results.worst, &agent->facts);
     }
-    probe_access(s, v, outcome, on_agent_access);
+    probe_access(s, v, outcome);
 }
 
 static void on_session(struct agent_survey *s, struct visit *v, int err)
@@ -422,11 +464,15 @@ static void ask_for_list(struct agent_survey *s)
     agents_want(s->agents, 0, &s->waiter);
 }
 
-static void on_master_access(struct access_probe *p, enum access access)
+static void on_access(struct agent_survey *s, struct visit *v, enum access access)
 {
-    struct agent_survey *s = p->call.data;
-    s->results.master.access = access;
-    ask_for_list(s);
+    if (s->stage == STAGE_AGENTS) {
+        s->results.agents[v->agent].access = access;
+        ask_for_report(s, v);
+    } else {
+        s->results.master.access = access;
+        ask_for_list(s);
+    }
 }
 
 static void finish_master(struct agent_survey *s, enum survey_outcome outcome)
@@ -435,7 +481,7 @@ static void finish_master(struct agent_survey *s, enum survey_outcome outcome)
 
     /* A master logs each denial, so it is probed only for a check. */
     if (s->was_requested)
-        probe_access(s, &s->visits[0], outcome, on_master_access);
+        probe_access(s, &s->visits[0], outcome);
     else
         ask_for_list(s);
 }

@@ -7,7 +7,6 @@
 #ifndef AURORA_ADMIN_API_AGENTS_SURVEY_H
 #define AURORA_ADMIN_API_AGENTS_SURVEY_H
 
-#include "admin/api/agents/access_probe.h"
 #include "admin/api/agents/agents.h"
 #include "core/launch/agent_facts.h"
 #include "core/launch/output_status.h"
@@ -23,6 +22,11 @@ enum survey_outcome {
     SURVEY_DENIED,
     SURVEY_MALFORMED,
 };
+
+/* Whether an agent or a master responds to a client that has neither a login nor a certificate. */
+enum access { ACCESS_UNKNOWN, ACCESS_OPEN, ACCESS_CLOSED };
+/* As in the check's report. */
+const char *access_name(enum access access);
 
 struct surveyed {
     struct agent_facts facts;

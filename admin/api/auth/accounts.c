@@ -286,19 +286,13 @@ struct str accounts_decoy(const struct accounts *a)
     return a->users ? a->users->values[0] : (struct str){ 0 };
 }
 
-static bool role_allows(const struct entry *role, const struct str *wanted, uint32_t n)
-{
-    for (uint32_t i = 0; i < role->n; i++)
-        if (permission_allows(role->values[i], wanted, n)) return true;
-    return false;
-}
-
 bool accounts_allow(const struct accounts *a, struct str user, const struct str *wanted, uint32_t n)
 {
     const struct entry *e = find(a->users, user);
     for (uint32_t i = 1; e && i < e->n; i++) {
         const struct entry *role = find(a->roles, e->values[i]);
-        if (role && role_allows(role, wanted, n)) return true;
+        for (uint32_t k = 0; role && k < role->n; k++)
+            if (permission_allows(role->values[k], wanted, n)) return true;
     }
     return false;
 }

@@ -13,8 +13,7 @@
 
 static int refuse(enum flag_id id, const char *why, struct buf *err_text)
 {
-    buf_addf(err_text, "flag -%s: %s", flag_name(id), why);
-    return ERR_INVALID;
+    return flags_error(err_text, "flag -%s: %s", flag_name(id), why);
 }
 
 static bool is_known_realm(const struct auth *a, struct str module)
@@ -142,10 +141,8 @@ static int open_audit(struct auth *a, const struct flags *f, struct stats *stats
     uint32_t n;
     struct str bad;
     const struct str *networks = flag_list(f, FLAG_trusted_proxies, &n);
-    if (proxies_init(&a->proxies, networks, n, &bad) != 0) {
-        buf_addf(err_text, "flag -trusted_proxies: '%.*s' is not an address or a network", STR_ARG(bad));
-        return ERR_INVALID;
-    }
+    if (proxies_init(&a->proxies, networks, n, &bad) != 0)
+        return flags_error(err_text, "flag -trusted_proxies: '%.*s' is not an address or a network", STR_ARG(bad));
     return audit_new(a->loop, flag_text(f, FLAG_audit_log), stats, &a->audit, err_text);
 }
 

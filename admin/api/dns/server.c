@@ -35,15 +35,8 @@ struct dns_server {
     uint32_t n_connections;
     uv_idle_t *work; /* active while a connection is ready */
     uv_timer_t *sweep;
-    unsigned open_handles; /* the server is freed with the last */
     struct stat *connections_stat, *evicted_stat;
 };
-
-static void release_handle(struct dns_server *s)
-{
-    assert(s->open_handles > 0);
-    if (--s->open_handles == 0) free(s);
-}
 
 static size_t respond_by_udp(const uint8_t *request, size_t n, uint8_t *response, void *arg)
 {
@@ -152,7 +145,6 @@ static void on_written(struct channel *ch, int err)
 static void on_channel_closed(struct channel *ch)
 {
     struct connection *c = ch->data;
-    release_handle(c->server);
     buf_release(&c->input);
     free(c);
 }
@@ -167,7 +159,6 @@ static void on_connection(struct listener *l)
     c->server = s;
     c->channel.data = c;
     c->served_ms = uv_now(s->loop);
-    s->open_handles++;
     DL_APPEND(s->connections, c);
     stat_set(s->connections_stat, ++s->n_connections);
     if (channel_accept(&c->channel, l, &handlers) != 0) {
@@ -195,7 +186,6 @@ static void close_idle_connections(uv_timer_t *t)
 static int open_at_port(struct dns_server *s, const char *ip, uint16_t port)
 {
     s->listener.data = s;
-    s->open_handles = 1;
     s->work = loop_idle_new(s->loop, s);
     s->sweep = loop_timer_new(s->loop, s);
     (void)uv_timer_start(s->sweep, close_idle_connections, SWEEP_MS, SWEEP_MS);
@@ -235,7 +225,7 @@ uint16_t dns_server_port(const struct dns_server *s)
 
 static void on_listener_closed(struct listener *l)
 {
-    release_handle(l->data);
+    free(l->data);
 }
 
 void dns_server_close(struct dns_server *s)

@@ -63,13 +63,12 @@ enum { N_LEVELS = sizeof(levels) / sizeof(levels[0]) };
 
 static void set_level(struct str form)
 {
-    struct buf name = { 0 };
-    if (query_param(form, "level", &name) == 0) {
-        if (strcmp(buf_cstr(&name), "INHERIT") == 0) logline_set_level(LOG_INFO);
-        for (int i = 0; i < N_LEVELS; i++)
-            if (strcmp(buf_cstr(&name), levels[i]) == 0) logline_set_level((enum log_level)i);
-    }
-    buf_release(&name);
+    struct arena a = { 0 };
+    struct str name = query_value(form, "level", &a);
+    if (str_eq(name, STR("INHERIT"))) logline_set_level(LOG_INFO);
+    for (int i = 0; i < N_LEVELS; i++)
+        if (str_eq(name, str_c(levels[i]))) logline_set_level((enum log_level)i);
+    arena_release(&a);
 }
 
 /* Shows the level of the log. A POST changes it until the process ends. There is one logger, whatever `logger` says. */

@@ -52,13 +52,10 @@ int backup_folder_open(const char *dir, struct buf *err_text)
     int number = make_folders(dir);
     int folder = number ? -1 : open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder < 0) return backup_fail(number ? number : errno, err_text), ERR_IO;
-    if (faccessat(folder, ".", R_OK | W_OK | X_OK, AT_EACCESS) != 0) {
-        backup_fail(errno, err_text);
-        (void)close(folder);
-        return ERR_IO;
-    }
+    number = faccessat(folder, ".", R_OK | W_OK | X_OK, AT_EACCESS) == 0 ? 0 : errno;
     (void)close(folder);
-    return 0;
+    if (number) backup_fail(number, err_text);
+    return number ? ERR_IO : 0;
 }
 
 bool backup_name_valid(struct str name)

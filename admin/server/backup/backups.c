@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <utlist.h>
 
 /* Backups are read back at the rate of one a minute, and on average at most 1 MB a second. */
 enum { SCRUB_PAUSE_MS = 60000, SCRUB_BYTES_PER_MS = 1000 };
@@ -24,7 +25,7 @@ struct backups {
     struct backups_config c;
     char *dir;
     int64_t last_ms; /* the last attempt, or the newest file; 0: neither */
-    struct save *head, *tail;
+    struct save *head;
     uint32_t n;
     struct stat *success, *failed;
     char copy_name[BACKUP_NAME_BYTES]; /* of BACKUP_BEFORE_RESTORE; empty before the first. Only for the pool. */
@@ -188,7 +189,6 @@ static void after_pool(uv_work_t *w, int status)
     report(b);
     struct save *s = b->head;
     b->head = s->next;
-    if (!b->head) b->tail = NULL;
     end(b, s, (struct backup_outcome){ .err = b->err, .name = b->name, .why = buf_cstr(&b->why) });
     b->writing = false; /* only now, or a backup that the callback starts would change the outcome */
     if (b->closing)
@@ -219,11 +219,7 @@ int backups_save(struct backups *b, struct image *image, enum backup_purpose pur
     if (b->n == LIMIT_BACKUP_QUEUE) return ERR_FULL;
     struct save *s = xcalloc(1, sizeof(*s));
     *s = (struct save){ .image = image_ref(image), .purpose = purpose, .cb = cb, .arg = arg };
-    if (b->tail)
-        b->tail->next = s;
-    else
-        b->head = s;
-    b->tail = s;
+    LL_APPEND(b->head, s);
     b->n++;
     b->last_ms = b->c.now_ms(b->c.arg);
     write_next(b);

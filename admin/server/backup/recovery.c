@@ -269,7 +269,8 @@ static enum api_method method_of(const struct turn *t)
 static void answer_download(struct recovery *r)
 {
     /* A cron job would otherwise copy the same old file for months. */
-    struct backups_health health = snapshots_backups_health(r->c.snapshots);
+    struct backups_health health = { 0 };
+    if (r->state != RECOVERY_STOPPED) health = snapshots_backups_health(r->c.snapshots); /* else they may be freed */
     if (health.failure)
         add_note(r->head,
                  arena_strf(&r->head->arena, "The latest attempt to write a backup failed: %s", health.failure));

@@ -61,9 +61,7 @@ static struct str base64url(const uint8_t *bytes, uint32_t n, struct arena *a)
         if (*c == '+') *c = '-';
         if (*c == '/') *c = '_';
     }
-    struct str text = arena_str(a, str_c(buf_cstr(&out)));
-    buf_release(&out);
-    return text;
+    return buf_take(&out, a);
 }
 
 static struct str digest_of(struct str text, struct arena *a)

@@ -69,9 +69,8 @@ static struct str read_token(struct properties *r, const char *ends)
         if (!is_space) trimmed = out.len;
     }
 
-    struct str token = arena_str(r->arena, (struct str){ buf_cstr(&out), (uint32_t)trimmed });
-    buf_release(&out);
-    return token;
+    out.len = trimmed;
+    return buf_take(&out, r->arena);
 }
 
 static void warn_about(const struct properties *r, struct str key, const char *what)

@@ -3,6 +3,7 @@
 
 #include "core/base/err.h"
 #include "core/base/quantity.h"
+#include "core/base/text.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -63,10 +64,9 @@ int flag_read_bool(const char *z, bool *ret)
 /* The choice that text names, in any case, as it is spelled in the table; unset if none. */
 static struct str find_choice(const char *choices, struct str text)
 {
-    for (const char *c = choices; *c;) {
-        uint32_t n = (uint32_t)strcspn(c, "|");
-        if (n == text.n && strncasecmp(c, text.p, n) == 0) return (struct str){ c, n };
-        c += n + (c[n] == '|');
+    for (struct str rest = str_c(choices); rest.n;) {
+        struct str choice = str_cut(&rest, '|');
+        if (choice.n == text.n && strncasecmp(choice.p, text.p, text.n) == 0) return choice;
     }
     return (struct str){ 0 };
 }
@@ -77,12 +77,8 @@ static bool is_hostport(struct str s)
     if (!colon) return false;
     struct str port = { colon + 1, (uint32_t)(s.p + s.n - colon - 1) };
     if (port.n == 1 && port.p[0] == '*') return true;
-    char z[8];
-    if (port.n == 0 || port.n >= sizeof(z) || !isdigit((unsigned char)port.p[0])) return false;
-    memcpy(z, port.p, port.n);
-    z[port.n] = 0;
     int64_t v;
-    return read_integer(z, 0, 65535, &v) == 0;
+    return port.n > 0 && port.n < 8 && isdigit((unsigned char)port.p[0]) && text_parse_i64(port, &v) && v <= 65535;
 }
 
 static bool is_param(struct str s)
@@ -93,11 +89,8 @@ static bool is_param(struct str s)
 
 static bool is_volume(struct str s)
 {
-    const char *a = memchr(s.p, ':', s.n);
-    const char *b = a ? memchr(a + 1, ':', (size_t)(s.p + s.n - a - 1)) : NULL;
-    if (!b || a == s.p || b == a + 1) return false;
-    struct str mode = { b + 1, (uint32_t)(s.p + s.n - b - 1) };
-    return find_choice("rw|ro", mode).p != NULL;
+    struct str host = str_cut(&s, ':'), container = str_cut(&s, ':');
+    return host.n && container.n && find_choice("rw|ro", s).p;
 }
 
 static int check_item(const struct flag *fl, struct str *item)
@@ -127,11 +120,8 @@ static int add_items(struct flags *f, const struct flag *fl, struct flag_value *
     uint32_t n = v->list.n;
     struct buf joined = { 0 };
     if (v->text.p && n) buf_add_str(&joined, v->text);
-    for (const char *p = text.p, *end = text.p + text.n; p <= end;) {
-        const char *comma = memchr(p, ',', (size_t)(end - p));
-        if (!comma) comma = end;
-        struct str item = str_trim((struct str){ p, (uint32_t)(comma - p) });
-        p = comma + 1;
+    while (text.n) {
+        struct str item = str_trim(str_cut(&text, ','));
         if (!item.n) continue;
         if (check_item(fl, &item) != 0) {
             buf_release(&joined);
@@ -207,21 +197,16 @@ const char *flag_expects(const struct flag *fl)
     }
 }
 
-static bool zero_or_less(const struct flag *fl, const struct flag_value *v, bool zero_too)
-{
-    if (fl->kind == KIND_DOUBLE) return zero_too ? v->d <= 0 : v->d < 0;
-    return zero_too ? v->i <= 0 : v->i < 0;
-}
-
 const char *flag_broken_rule(const struct flag *fl, const struct flag_value *v)
 {
+    double number = fl->kind == KIND_DOUBLE ? v->d : (double)v->i; /* for its sign */
     switch (fl->rule) {
     case RULE_REQUIRED:
         return v->text.n ? NULL : "must not be empty";
     case RULE_POSITIVE:
-        return zero_or_less(fl, v, true) ? "must be greater than 0" : NULL;
+        return number <= 0 ? "must be greater than 0" : NULL;
     case RULE_NOT_NEGATIVE:
-        return zero_or_less(fl, v, false) ? "must not be negative" : NULL;
+        return number < 0 ? "must not be negative" : NULL;
     case RULE_PORT:
         return v->i < 0 || v->i > 65535 ? "must be a port, 0 to 65535" : NULL;
     default:

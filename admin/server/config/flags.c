@@ -38,17 +38,13 @@ static int set_value(struct flags *f, enum flag_id id, struct str raw, struct bu
 {
     const struct flag *fl = &flag_table[id];
     struct flag_value *v = &f->v[id];
-    if (v->given && !flag_is_list(fl)) {
-        buf_addf(err_text, "flag -%s is given more than once", fl->name);
-        return ERR_INVALID;
-    }
+    if (v->given && !flag_is_list(fl)) return flags_error(err_text, "flag -%s is given more than once", fl->name);
     struct str text = unquote(raw);
     if (flag_is_list(fl) && !v->given) v->list.n = 0; /* what is given replaces the default */
     v->given = true;
-    if (flag_read(f, fl, v, text) != 0) {
-        buf_addf(err_text, "flag -%s: '%.*s' is not %s", fl->name, STR_ARG(shown(fl, text)), flag_expects(fl));
-        return ERR_INVALID;
-    }
+    if (flag_read(f, fl, v, text) != 0)
+        return flags_error(err_text, "flag -%s: '%.*s' is not %s", fl->name, STR_ARG(shown(fl, text)),
+                           flag_expects(fl));
     if (fl->kind == KIND_DATA && flag_counts_bits(text))
         log_settings_warning(arena_strf(&f->arena,
                                         "flag -%s: '%s' counts bits, as in Aurora; KB, MB and GB count bytes", fl->name,
@@ -81,10 +77,7 @@ struct args {
 
 static int add_arg(struct flags *f, struct args *a, struct str s, const char *origin, struct buf *err_text)
 {
-    if (a->n == LIMIT_FLAG_ARGUMENTS) {
-        buf_addf(err_text, "more than %d arguments", LIMIT_FLAG_ARGUMENTS);
-        return ERR_INVALID;
-    }
+    if (a->n == LIMIT_FLAG_ARGUMENTS) return flags_error(err_text, "more than %d arguments", LIMIT_FLAG_ARGUMENTS);
     a->origins[a->n] = origin;
     a->v[a->n++] = arena_str(&f->arena, s);
     return 0;
@@ -224,10 +217,7 @@ static int clean_value(struct flags *f, struct option *o, const char *origin, st
                        "flag -%s: its value contains the flag -%s; put each flag on its own line, or quote the value",
                        fl->name, flag_table[other].name)
                 .p;
-        if (o->id != FLAG_thermos_executor_flags) {
-            buf_adds(err_text, message);
-            return ERR_INVALID;
-        }
+        if (o->id != FLAG_thermos_executor_flags) return flags_error(err_text, "%s", message);
         log_settings_warning(arena_strf(&f->arena, "%s%s", origin, message).p);
     }
 
@@ -248,16 +238,11 @@ static int clean_value(struct flags *f, struct option *o, const char *origin, st
 static int read_option(struct flags *f, const struct args *args, uint32_t *at, struct buf *err_text)
 {
     struct str arg = args->v[(*at)++];
-    if (!is_option(arg)) {
-        buf_addf(err_text, "'%.*s' is not a flag: flags begin with a dash (see -help)", (int)strcspn(arg.p, "= \t"),
-                 arg.p);
-        return ERR_INVALID;
-    }
+    if (!is_option(arg))
+        return flags_error(err_text, "'%.*s' is not a flag: flags begin with a dash (see -help)",
+                           (int)strcspn(arg.p, "= \t"), arg.p);
     struct option o = split_option(arg);
-    if (o.id < 0) {
-        buf_addf(err_text, "unknown flag -%.*s (see -help)", STR_ARG(o.name));
-        return ERR_INVALID;
-    }
+    if (o.id < 0) return flags_error(err_text, "unknown flag -%.*s (see -help)", STR_ARG(o.name));
     const struct flag *fl = &flag_table[o.id];
     if (o.value.p && clean_value(f, &o, args->origins[*at - 1], err_text) != 0) return ERR_INVALID;
     struct str next = *at < args->n ? args->v[*at] : (struct str){ 0 };
@@ -266,10 +251,8 @@ static int read_option(struct flags *f, const struct args *args, uint32_t *at, s
         return set_bool(f, &o, err_text);
     }
     if (!o.value.p) {
-        if (!next.p || names_flag(next)) {
-            buf_addf(err_text, "flag -%s needs a value: %s", fl->name, flag_expects(fl));
-            return ERR_INVALID;
-        }
+        if (!next.p || names_flag(next))
+            return flags_error(err_text, "flag -%s needs a value: %s", fl->name, flag_expects(fl));
         o.value = args->v[(*at)++];
     }
     return set_value(f, (enum flag_id)o.id, o.value, err_text);
@@ -326,11 +309,9 @@ static int check_whole(const struct flags *f, struct buf *err_text)
     for (int id = 0; id < FLAG_COUNT; id++) {
         const struct flag *fl = &flag_table[id];
         const struct flag_value *v = &f->v[id];
-        if (fl->effect == EFFECT_OF_REFUSED && v->given && (!fl->def || strcasecmp(v->text.p, fl->def) != 0)) {
-            buf_addf(err_text, "flag -%s=%.*s is not supported, and ignoring it would not be safe (%s)", fl->name,
-                     STR_ARG(v->text), fl->help);
-            return ERR_INVALID;
-        }
+        if (fl->effect == EFFECT_OF_REFUSED && v->given && (!fl->def || strcasecmp(v->text.p, fl->def) != 0))
+            return flags_error(err_text, "flag -%s=%.*s is not supported, and ignoring it would not be safe (%s)",
+                               fl->name, STR_ARG(v->text), fl->help);
     }
     return 0;
 }
@@ -355,10 +336,9 @@ static int resolve_master(struct flags *f, struct args *lines, flags_read_file r
         const char *path = address->p + 7;
         lines->n = 0;
         if (add_file(f, lines, path, "-mesos_master_address", read, arg, err_text) != 0) return ERR_INVALID;
-        if (lines->n != 1 || !strchr(lines->v[0].p, ':')) {
-            buf_addf(err_text, "flag -mesos_master_address: %s must have one line, host:port or a zk:// URL", path);
-            return ERR_INVALID;
-        }
+        if (lines->n != 1 || !strchr(lines->v[0].p, ':'))
+            return flags_error(err_text, "flag -mesos_master_address: %s must have one line, host:port or a zk:// URL",
+                               path);
         *address = lines->v[0];
     }
     if (strncmp(address->p, "master@", 7) == 0) *address = str_c(address->p + 7);
@@ -394,6 +374,15 @@ int flags_parse(struct flags *f, int argc, const char *const *argv, flags_read_f
     for (size_t i = 0; i < err_text->len; i++)
         if (err_text->data[i] < 0x20) err_text->data[i] = '?';
     return err;
+}
+
+int flags_error(struct buf *err_text, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    buf_vaddf(err_text, fmt, ap);
+    va_end(ap);
+    return ERR_INVALID;
 }
 
 void flags_release(struct flags *f)

@@ -80,6 +80,8 @@ typedef int (*flags_read_file)(const char *path, struct buf *out, void *arg);
 int flags_parse(struct flags *f, int argc, const char *const *argv, flags_read_file read, void *arg,
                 struct buf *err_text);
 void flags_release(struct flags *f);
+/* Appends why a flag cannot be used, and returns ERR_INVALID. */
+int flags_error(struct buf *err_text, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 const char *flag_name(enum flag_id id);
 /* NULL if unset. The text of a list is its items joined by commas. */

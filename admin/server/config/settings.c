@@ -32,17 +32,14 @@ int settings_read_file(const char *path, struct buf *out, void *arg)
     (void)arg;
     FILE *f = fopen(path, "re");
     if (!f) return errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
-    int rv = 0;
     size_t n, total = 0;
-    while ((n = fread(buf_reserve(out, 4096), 1, 4096, f)) > 0) {
+    while (total <= LIMIT_CONFIG_FILE_BYTES && (n = fread(buf_reserve(out, 4096), 1, 4096, f)) > 0) {
         buf_commit(out, n);
         total += n;
-        if (total > LIMIT_CONFIG_FILE_BYTES) rv = ERR_TOO_BIG;
-        if (rv != 0) break;
     }
-    if (rv == 0 && ferror(f)) rv = ERR_IO;
+    int rv = ferror(f) ? ERR_IO : 0;
     (void)fclose(f);
-    return rv;
+    return total > LIMIT_CONFIG_FILE_BYTES ? ERR_TOO_BIG : rv;
 }
 
 /* Reads the file that a flag names into the arena. ret->text is unset if the flag is. */
@@ -216,11 +213,10 @@ static int set_executors(struct settings *s, const struct flags *f, struct buf *
         .thermos_ram_mb = flag_bytes(f, FLAG_thermos_executor_ram) / (1 << 20) * 1000,
         .global_container_mounts = flag_str(f, FLAG_global_container_mounts),
     };
-    if (c.commands_as_executor_user && !c.policy.allow_root && str_eq(flag_str(f, FLAG_executor_user), STR("root"))) {
-        buf_adds(err_text, "flag -command_user: EXECUTOR_USER would run every command as root; set -allow_root_jobs "
+    if (c.commands_as_executor_user && !c.policy.allow_root && str_eq(flag_str(f, FLAG_executor_user), STR("root")))
+        return flags_error(err_text,
+                           "flag -command_user: EXECUTOR_USER would run every command as root; set -allow_root_jobs "
                            "or another -executor_user");
-        return ERR_INVALID;
-    }
     struct json_file custom;
     if (read_flag_file(s, f, FLAG_custom_executor_config, &custom, err_text) != 0) return ERR_INVALID;
     const struct node *root = custom.path ? json_file_parse(&custom) : NULL;
@@ -262,14 +258,12 @@ static int check_master(const struct flags *f, struct buf *err_text)
     int64_t port;
     if (strncmp(address.p, "zk://", 5) == 0) {
         if (zk_url_parse(address.p, &url) == 0) return 0;
-        buf_adds(err_text, "flag -mesos_master_address: not of the form zk://[user:password@]host:port,.../path");
-    } else if (!colon || colon == address.p || !text_parse_i64(str_trim(str_c(colon + 1)), &port) || port <= 0 ||
-               port > 65535) {
-        buf_addf(err_text, "flag -mesos_master_address: '%s' is not host:port", address.p);
-    } else {
-        return 0;
+        return flags_error(err_text,
+                           "flag -mesos_master_address: not of the form zk://[user:password@]host:port,.../path");
     }
-    return ERR_INVALID;
+    bool has_port = colon && colon != address.p && text_parse_i64(str_trim(str_c(colon + 1)), &port);
+    if (has_port && port > 0 && port <= 65535) return 0;
+    return flags_error(err_text, "flag -mesos_master_address: '%s' is not host:port", address.p);
 }
 
 /* A path in ZooKeeper, but not the root. */
@@ -277,8 +271,7 @@ static int check_zk_path(const struct flags *f, enum flag_id id, struct buf *err
 {
     const char *path = flag_text(f, id);
     if (!path || (path[0] == '/' && path[1] && path[strlen(path) - 1] != '/' && !strstr(path, "//"))) return 0;
-    buf_addf(err_text, "flag -%s: '%s' is not of the form /name/name", flag_name(id), path);
-    return ERR_INVALID;
+    return flags_error(err_text, "flag -%s: '%s' is not of the form /name/name", flag_name(id), path);
 }
 
 static bool is_credential(const char *text)
@@ -292,9 +285,8 @@ static int check_log_entry_size(const struct flags *f, struct buf *err_text)
 {
     int64_t bytes = flag_bytes(f, FLAG_dlog_max_entry_size);
     if (bytes >= LIMIT_LOG_RECORD_LEAST_BYTES && bytes <= LIMIT_LOG_RECORD_BYTES) return 0;
-    buf_addf(err_text, "flag -%s: must be from %uBYTES to %uMB", flag_name(FLAG_dlog_max_entry_size),
-             LIMIT_LOG_RECORD_LEAST_BYTES, LIMIT_LOG_RECORD_BYTES >> 20);
-    return ERR_INVALID;
+    return flags_error(err_text, "flag -%s: must be from %uBYTES to %uMB", flag_name(FLAG_dlog_max_entry_size),
+                       LIMIT_LOG_RECORD_LEAST_BYTES, LIMIT_LOG_RECORD_BYTES >> 20);
 }
 
 /* Names every flag that a quorum above 1 needs, and that is missing. */
@@ -324,27 +316,22 @@ static int check_zookeeper(const struct flags *f, struct buf *err_text)
         return ERR_INVALID;
     if (several && check_group(f, err_text) != 0) return ERR_INVALID;
     if (used && !flag_text(f, FLAG_serverset_path))
-        buf_adds(err_text, "flag -zk_endpoints needs -serverset_path");
-    else if (used && memchr(flag_text(f, FLAG_zk_endpoints), '*', strlen(flag_text(f, FLAG_zk_endpoints))))
-        buf_adds(err_text, "flag -zk_endpoints: each port must be a number");
-    else if (credential && !is_credential(credential))
-        buf_adds(err_text, "flag -zk_digest_credentials is not of the form user:password");
-    else
-        return 0;
-    return ERR_INVALID;
+        return flags_error(err_text, "flag -zk_endpoints needs -serverset_path");
+    if (used && strchr(flag_text(f, FLAG_zk_endpoints), '*'))
+        return flags_error(err_text, "flag -zk_endpoints: each port must be a number");
+    if (credential && !is_credential(credential))
+        return flags_error(err_text, "flag -zk_digest_credentials is not of the form user:password");
+    return 0;
 }
 
 static int check_tls(const struct flags *f, struct buf *err_text)
 {
-    if (flag_bool(f, FLAG_require_https) && !flag_text(f, FLAG_https_port)) {
-        buf_adds(err_text, "flag -require_https needs -https_port");
-        return ERR_INVALID;
-    }
+    if (flag_bool(f, FLAG_require_https) && !flag_text(f, FLAG_https_port))
+        return flags_error(err_text, "flag -require_https needs -https_port");
 
     bool complete = flag_text(f, FLAG_tls_cert) && flag_text(f, FLAG_tls_key);
     if (!flag_text(f, FLAG_https_port) || complete) return 0;
-    buf_adds(err_text, "flag -https_port needs -tls_cert and -tls_key");
-    return ERR_INVALID;
+    return flags_error(err_text, "flag -https_port needs -tls_cert and -tls_key");
 }
 
 /* The pages work only at the root of a host, and a login in the URL would be sent to every receiver. */
@@ -356,16 +343,14 @@ static int check_web_url(const struct flags *f, struct buf *err_text)
     struct url_server url;
     bool is_url = !strpbrk(text, " \t\r\n") && url_read_server(str_c(text), &url);
     if (is_url && !url.login.p && (!*url.rest || strcmp(url.rest, "/") == 0)) return 0;
-    buf_adds(err_text, "flag -web_url must be http[s]://HOST[:PORT], without a path or a login");
-    return ERR_INVALID;
+    return flags_error(err_text, "flag -web_url must be http[s]://HOST[:PORT], without a path or a login");
 }
 
 static int check_files_url(const struct flags *f, struct buf *err_text)
 {
     const char *url = flag_text(f, FLAG_task_files_url);
     if (!url || strncmp(url, "http://", 7) == 0 || strncmp(url, "https://", 8) == 0) return 0;
-    buf_addf(err_text, "flag -task_files_url must start with http:// or https:// (got %s)", url);
-    return ERR_INVALID;
+    return flags_error(err_text, "flag -task_files_url must start with http:// or https:// (got %s)", url);
 }
 
 static int read_http_login(struct settings *s, const struct flags *f, enum flag_id id, struct str *ret,
@@ -388,10 +373,8 @@ static int read_notify_config(struct settings *s, const struct flags *f, struct 
     if (!path) return 0;
 
     /* The error about a missing file would show the URL. */
-    if (strstr(path, "://")) {
-        buf_adds(err_text, "flag -notify_config must name a file, which contains {\"url\": \"...\"}");
-        return ERR_INVALID;
-    }
+    if (strstr(path, "://"))
+        return flags_error(err_text, "flag -notify_config must name a file, which contains {\"url\": \"...\"}");
 
     struct json_file file;
     int err = read_flag_file(s, f, FLAG_notify_config, &file, err_text);
@@ -420,15 +403,13 @@ static int check_host_access(const struct sched_config *c, struct buf *err_text)
     for (size_t i = 0; i < sizeof(flags) / sizeof(*flags); i++) {
         const char *problem = flags[i].problem_of(flags[i].value);
         if (!problem) continue;
-        buf_addf(err_text, "-%s %s (got \"%.*s\")", flags[i].name, problem, STR_ARG(flags[i].value));
-        return ERR_INVALID;
+        return flags_error(err_text, "-%s %s (got \"%.*s\")", flags[i].name, problem, STR_ARG(flags[i].value));
     }
 
-    if (c->closed_environments && !range_covers_instances(range_of(c->job_addresses))) {
-        buf_adds(err_text, "-closed_environments needs -job_addresses of /24 or larger, and not on the loopback. The "
+    if (c->closed_environments && !range_covers_instances(range_of(c->job_addresses)))
+        return flags_error(err_text,
+                           "-closed_environments needs -job_addresses of /24 or larger, and not on the loopback. The "
                            "trial cannot close its environments");
-        return ERR_INVALID;
-    }
     return 0;
 }
 

@@ -68,12 +68,9 @@ static void write_kept(int wait_ms)
 {
     buf_consume(&sink.kept, write_some(sink.kept.data, sink.kept.len, wait_ms));
     if (sink.kept.len || !sink.dropped) return;
-    struct buf b = { 0 };
-    begin_line(&b, LOG_WARN);
-    buf_addf(&b, "log_lines_dropped n=%llu\n", (unsigned long long)sink.dropped);
+    begin_line(&sink.kept, LOG_WARN);
+    buf_addf(&sink.kept, "log_lines_dropped n=%llu\n", (unsigned long long)sink.dropped);
     sink.dropped = 0;
-    buf_add(&sink.kept, b.data, b.len);
-    buf_release(&b);
 }
 
 static void on_line(enum log_level level, const char *line, void *arg)

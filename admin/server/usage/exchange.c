@@ -1,6 +1,7 @@
 #include "admin/server/usage/exchange.h"
 
 #include "admin/server/usage/files.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <endian.h>
@@ -31,11 +32,11 @@ struct usage_exchange {
     const struct log *log;
     char *directory;
     struct lp_process *process; /* NULL once it is closed */
-    uv_timer_t timer;
-    int n_users; /* the timer, and the pool */
+    uv_timer_t *timer;
 
     /* Serving, one request at a time. */
     uv_work_t work;
+    bool is_reading;
     struct upid asker;
     struct heading heading;
     struct buf response;
@@ -46,9 +47,9 @@ struct usage_exchange {
     const struct source *storing; /* whose file the history has; NULL: none */
 };
 
-static void release(struct usage_exchange *x)
+static void free_if_closed(struct usage_exchange *x)
 {
-    if (--x->n_users) return;
+    if (x->process || x->is_reading) return;
     free(x->directory);
     free(x);
 }
@@ -74,7 +75,8 @@ static void on_read(uv_work_t *work, int status)
     struct usage_exchange *x = work->data;
     if (x->process) (void)lp_send(x->process, &x->asker, RESPONSE, x->response.data, x->response.len);
     buf_release(&x->response);
-    release(x);
+    x->is_reading = false;
+    free_if_closed(x);
 }
 
 static void serve(struct usage_exchange *x, const struct upid *from, const char after[static USAGE_NAME_DIGITS])
@@ -82,14 +84,14 @@ static void serve(struct usage_exchange *x, const struct upid *from, const char 
     bool is_member = false;
     for (unsigned i = 0; i + 1 < peers_members(x->peers); i++)
         is_member |= has_same_address(peers_member(x->peers, i), from);
-    if (!is_member || x->n_users > 1) return;
+    if (!is_member || x->is_reading) return;
 
     x->asker = *from;
     x->heading.replica = htobe64(log_quorum_record(x->log)->replica);
     memcpy(x->heading.after, after, USAGE_NAME_DIGITS);
     memcpy(x->heading.name, after, USAGE_NAME_DIGITS);
-    x->n_users++;
-    int err = uv_queue_work(x->timer.loop, &x->work, read_in_pool, on_read);
+    x->is_reading = true;
+    int err = uv_queue_work(x->timer->loop, &x->work, read_in_pool, on_read);
     assert(err == 0);
 }
 
@@ -154,11 +156,9 @@ struct usage_exchange *usage_exchange_new(uv_loop_t *loop, struct libprocess *lp
                                           const struct log *log, const char *log_directory)
 {
     struct usage_exchange *x = xcalloc(1, sizeof(*x));
-    *x = (struct usage_exchange){
-        .peers = peers, .log = log, .directory = usage_directory(log_directory), .n_users = 1
-    };
-    x->work.data = x->timer.data = x;
-    uv_timer_init(loop, &x->timer);
+    *x = (struct usage_exchange){ .peers = peers, .log = log, .directory = usage_directory(log_directory) };
+    x->work.data = x;
+    x->timer = loop_timer_new(loop, x);
     struct lp_handlers handlers = { .on_message = on_message, .arg = x, .no_answers = true };
     int err = lp_spawn(lp, PROCESS_ID, &handlers, &x->process);
     assert(err == 0);
@@ -169,12 +169,7 @@ void usage_exchange_fetch(struct usage_exchange *x, struct usage_history *histor
 {
     if (!x) return;
     x->history = history;
-    uv_timer_start(&x->timer, on_timer, 0, PATIENCE_MS);
-}
-
-static void on_closed(uv_handle_t *timer)
-{
-    release(timer->data);
+    uv_timer_start(x->timer, on_timer, 0, PATIENCE_MS);
 }
 
 void usage_exchange_close(struct usage_exchange *x)
@@ -182,5 +177,6 @@ void usage_exchange_close(struct usage_exchange *x)
     if (!x) return;
     lp_terminate(x->process);
     x->process = NULL;
-    uv_close((uv_handle_t *)&x->timer, on_closed);
+    loop_handle_free(x->timer);
+    free_if_closed(x);
 }
