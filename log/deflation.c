@@ -23,7 +23,6 @@ struct deflation {
     uv_timer_t deadline;
     struct attempt *attempt; /* in the pool; NULL: none */
     deflation_cb cb;
-    void (*close_cb)(void *arg);
     void *arg;
     unsigned backoff, n_to_skip;
     size_t failed_bytes; /* the largest entry among the failures in a row */
@@ -131,15 +130,12 @@ void deflation_release_entry(struct deflation *d, struct buf *entry)
 
 static void on_closed(uv_handle_t *handle)
 {
-    struct deflation *d = handle->data;
-    d->close_cb(d->arg);
-    free(d);
+    free(handle->data);
 }
 
-void deflation_close(struct deflation *d, void (*cb)(void *arg))
+void deflation_close(struct deflation *d)
 {
     assert(!d->attempt || d->attempt->owns_plain);
     if (d->attempt) d->attempt->deflation = NULL;
-    d->close_cb = cb;
     uv_close((uv_handle_t *)&d->deadline, on_closed);
 }

@@ -28,6 +28,6 @@ bool deflation_is_awaited(const struct deflation *d);
 /* Releases an entry, as soon as no pool thread reads it. No callback follows for it. */
 void deflation_release_entry(struct deflation *d, struct buf *entry);
 /* All entries must have been released. Does not wait for the pool. */
-void deflation_close(struct deflation *d, void (*cb)(void *arg));
+void deflation_close(struct deflation *d);
 
 #endif

@@ -49,15 +49,13 @@ struct batch {
 struct replay {
     struct replay_config c;
     struct batch *gathered, *running; /* NULL: none */
-    bool applying, closing;
+    bool applying;
     uint32_t item;     /* the next one to apply */
     uint64_t position; /* of the last one */
     struct entry_reader reader;
     struct log_tail tail;
     uint64_t bad_frames, deflated; /* already added to the stats */
     uv_idle_t slice;
-    void (*close_cb)(void *arg);
-    void *close_arg;
     struct stat *bytes, *entries, *deflated_stat, *bad_stat;
 };
 
@@ -348,19 +346,11 @@ struct replay *replay_new(const struct replay_config *c)
 
 static void on_closed(uv_handle_t *h)
 {
-    struct replay *r = h->data;
-    void (*cb)(void *arg) = r->close_cb;
-    void *arg = r->close_arg;
-    free(r);
-    cb(arg);
+    free(h->data);
 }
 
-void replay_close(struct replay *r, void (*cb)(void *arg), void *arg)
+void replay_close(struct replay *r)
 {
-    assert(!r->closing);
-    r->closing = true;
-    r->close_cb = cb;
-    r->close_arg = arg;
     batch_free(r->gathered);
     entry_reader_release(&r->reader);
     if (r->running && !r->applying)

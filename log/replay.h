@@ -62,8 +62,7 @@ uint64_t replay_position(const struct replay *r);
 struct log_tail replay_tail(const struct replay *r);
 /* Must be called at the end of the log. Drops a framed entry that is incomplete. Must not be called while busy. */
 void replay_end(struct replay *r);
-/* Closes the replay and calls cb later. No other callback is called from now on. May be called from on_applied, but not
- * from on_snapshot or on_op. */
-void replay_close(struct replay *r, void (*cb)(void *arg), void *arg);
+/* No callback is called from now on. May be called from on_applied, but not from on_snapshot or on_op. */
+void replay_close(struct replay *r);
 
 #endif

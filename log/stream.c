@@ -730,20 +730,15 @@ int stream_snapshot(struct stream *s, const struct store *store, void (*cb)(int 
 
 /* ---- closing ---- */
 
-static void on_part_closed(void *part)
+static void on_closed(uv_handle_t *h)
 {
-    struct stream *s = part;
+    struct stream *s = h->data;
     if (--s->handles) return;
     void (*cb)(void *arg) = s->close_cb;
     void *arg = s->close_arg;
     buf_release(&s->why);
     free(s);
     cb(arg);
-}
-
-static void on_closed(uv_handle_t *h)
-{
-    on_part_closed(h->data);
 }
 
 void stream_close(struct stream *s, void (*cb)(void *arg), void *arg)
@@ -756,9 +751,9 @@ void stream_close(struct stream *s, void (*cb)(void *arg), void *arg)
     if (s->listens) log_unfollow(s->c.log);
     log_keep_from(s->c.log, UINT64_MAX);
     drop_queue(s, ERR_CLOSED);
-    s->handles = 5;
-    deflation_close(s->deflation, on_part_closed);
-    replay_close(s->replay, on_part_closed, s);
+    deflation_close(s->deflation);
+    replay_close(s->replay);
+    s->handles = 3;
     uv_close((uv_handle_t *)&s->follow, on_closed);
     uv_close((uv_handle_t *)&s->check, on_closed);
     uv_close((uv_handle_t *)&s->idle, on_closed);
