@@ -88,9 +88,14 @@ class SeveralJobs(Case):
         self.assertIn("cause 42", done.stdout)
 
     @extended
-    def test_a_new_service_gets_its_whole_watch_but_no_more_than_the_timeout(self):
+    def test_a_new_service_gets_its_whole_watch(self):
         self.aurora(4, service("a", command="sleep 7; exit 1", update={"watch": "30s"}), "run")
-        self.aurora(0, service("b", update={"watch": "30s"}), "run", "--timeout=10s")
+
+    @in_ci
+    def test_a_timeout_during_the_watch_is_no_success(self):
+        done = self.aurora(9, service("a", update={"watch": "30s"}), "run", "--timeout=10s")
+        self.assertIn("to stay available", done.stderr)
+        self.assertIn("Timed out after 10 s.", done.stderr)
 
     def test_canaries_stop_the_rest(self):
         update = {"watch": "100ms", "canary": 1}

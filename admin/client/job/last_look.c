@@ -2,6 +2,7 @@
 
 #include "admin/client/job/outcome.h"
 #include "admin/client/lib/diagnosis.h"
+#include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
 
 enum { REPORT_MS = 1000 }; /* between two reports of the wait */
@@ -55,9 +56,11 @@ enum status last_look(struct deployed_job *jobs, uint32_t n, bool waits)
     }
 
     /* The time is up, or the command has failed anyway. */
+    undecided = NULL;
     for (uint32_t i = 0; i < n && (!st || st == STATUS_FAILED); i++) {
         enum status own = look_at(&jobs[i], 0, true, &undecided);
         if (own) st = own;
     }
+    if (waits && !st && undecided) timeout_exit();
     return st;
 }

@@ -11,7 +11,8 @@ struct deployed_job {
     bool has_failed; /* set by last_look() */
 };
 
-/* Reports each job that fails, and then returns STATUS_FAILED. Without `waits`, a job is judged as it is now. */
+/* Reports each job that fails, and then returns STATUS_FAILED. Without `waits`, a job is judged as it is now.
+ * Otherwise --timeout ends the process if a service is still undecided. */
 enum status last_look(struct deployed_job *jobs, uint32_t n, bool waits);
 
 #endif
