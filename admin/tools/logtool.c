@@ -122,22 +122,27 @@ static void found_damaged(struct logtool *t, uint64_t position)
     logtool_complain(t, "the record of position %" PRIu64 " is corrupt", position);
 }
 
-/* Reads the live records of the requested range and reports damaged ones. */
-static void each_wanted(struct logtool *t, bool (*fn)(uint64_t position, const struct action *a, void *arg), void *arg)
-{
-    uint64_t from = t->from > t->replica.begin ? t->from : t->replica.begin;
-    if (from > t->to) return;
-    if (!storage_scan(t->storage, from, t->to, fn, arg)) return;
-    t->status = LOGTOOL_FAILED;
-    logtool_complain(t, "%s", storage_error(t->storage));
-}
-
-/* ---- read ---- */
-
 struct reading {
     struct logtool *t;
     struct entry_reader reader;
+    uint64_t first; /* of the entry that `dump` is reading */
 };
+
+/* Reads the live records of the requested range and reports damaged ones. */
+static enum logtool_status each_wanted(struct logtool *t,
+                                       bool (*fn)(uint64_t position, const struct action *a, void *arg))
+{
+    struct reading r = { .t = t };
+    uint64_t from = t->from > t->replica.begin ? t->from : t->replica.begin;
+    if (from <= t->to && storage_scan(t->storage, from, t->to, fn, &r)) {
+        t->status = LOGTOOL_FAILED;
+        logtool_complain(t, "%s", storage_error(t->storage));
+    }
+    entry_reader_release(&r.reader);
+    return t->status;
+}
+
+/* ---- read ---- */
 
 static bool read_one(uint64_t position, const struct action *a, void *arg)
 {
@@ -160,7 +165,6 @@ static bool read_one(uint64_t position, const struct action *a, void *arg)
 
 static enum logtool_status command_read(struct logtool *t)
 {
-    struct reading r = { .t = t };
     if (!prepare(t)) return t->status;
     buf_adds(&t->line, "{\"metadata\":{");
     logtool_add_metadata(t);
@@ -170,20 +174,12 @@ static enum logtool_status command_read(struct logtool *t)
         if (t->status == LOGTOOL_OK) t->status = LOGTOOL_DAMAGED;
         logtool_complain(t, "%s", logtool_membership_problem(t));
     }
-    each_wanted(t, read_one, &r);
-    entry_reader_release(&r.reader);
-    return t->status;
+    return each_wanted(t, read_one);
 }
 
 /* ---- dump ---- */
 
-struct dumping {
-    struct logtool *t;
-    struct entry_reader reader;
-    uint64_t first; /* of the entry that is being read */
-};
-
-static void dump_entry(struct dumping *d, uint64_t last, const struct api_log_entry *e)
+static void dump_entry(struct reading *d, uint64_t last, const struct api_log_entry *e)
 {
     struct logtool *t = d->t;
     int err;
@@ -206,7 +202,7 @@ static void dump_entry(struct dumping *d, uint64_t last, const struct api_log_en
 
 static bool dump_one(uint64_t position, const struct action *a, void *arg)
 {
-    struct dumping *d = arg;
+    struct reading *d = arg;
     struct arena arena = { 0 };
     struct buf why = { 0 };
     const struct api_log_entry *e = NULL;
@@ -230,11 +226,7 @@ static bool dump_one(uint64_t position, const struct action *a, void *arg)
 
 static enum logtool_status command_dump(struct logtool *t)
 {
-    struct dumping d = { .t = t };
-    if (!prepare(t)) return t->status;
-    each_wanted(t, dump_one, &d);
-    entry_reader_release(&d.reader);
-    return t->status;
+    return prepare(t) ? each_wanted(t, dump_one) : t->status;
 }
 
 /* ---- the command line ---- */
@@ -270,9 +262,9 @@ static const struct command {
     { "verify", OPTION_PATH, OPTION_PATH, logtool_verify },
     { "verify-backup", OPTION_BACKUP, OPTION_BACKUP, logtool_verify_backup },
     { "compact", OPTION_PATH, OPTION_PATH, logtool_compact },
-    { "initialize", OPTION_PATH | OPTION_QUORUM, OPTION_PATH | OPTION_QUORUM, logtool_initialize },
+    { "initialize", OPTION_PATH | OPTION_QUORUM, OPTION_PATH | OPTION_QUORUM, logtool_make },
     { "import", OPTION_PATH | OPTION_QUORUM | OPTION_BACKUP, OPTION_PATH | OPTION_QUORUM | OPTION_BACKUP,
-      logtool_import },
+      logtool_make },
 };
 
 static const char USAGE[] =

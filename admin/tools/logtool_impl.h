@@ -48,8 +48,8 @@ enum logtool_status logtool_verify(struct logtool *t);
 enum logtool_status logtool_verify_state(struct logtool *t, struct store **ret_state);
 enum logtool_status logtool_verify_backup(struct logtool *t);
 enum logtool_status logtool_compact(struct logtool *t);
-enum logtool_status logtool_initialize(struct logtool *t);
-enum logtool_status logtool_import(struct logtool *t);
+/* `initialize`, and with t->backup `import`. */
+enum logtool_status logtool_make(struct logtool *t);
 
 /* ---- records as JSON ---- */
 

@@ -82,21 +82,6 @@ static int look_before(struct logtool *t, struct buf *why)
     return err;
 }
 
-enum logtool_status logtool_initialize(struct logtool *t)
-{
-    struct buf why = { 0 };
-    struct storage *s = NULL;
-    struct storage_metadata m;
-    enum logtool_status status = LOGTOOL_FAILED;
-    int err = look_before(t, &why);
-    if (!err) err = storage_open(t->path, 0, &s, &why);
-    if (!err && may_initialize(t, s, &m)) status = store_voting(t, s, m);
-    if (why.len) logtool_complain(t, "%s", buf_cstr(&why));
-    storage_close(s);
-    buf_release(&why);
-    return status;
-}
-
 /* ---- import ---- */
 
 struct importing {
@@ -147,6 +132,12 @@ static void add_op(struct importing *m, struct api_op op)
     if (m->transaction.n_ops == IMPORT_OPS) write_transaction(m);
 }
 
+static void add_carrier(struct importing *m, struct api_remove_tasks carrier)
+{
+    carrier.has_task_ids = true;
+    add_op(m, (struct api_op){ .remove_tasks = &carrier });
+}
+
 static void add_tasks(struct importing *m, const struct image *i)
 {
     for (uint32_t k = 0; k < i->n; k++) {
@@ -195,27 +186,17 @@ static void add_rest(struct importing *m, const struct api_snapshot *s)
         struct api_save_host_maintenance_request r = { &s->host_maintenance_requests[i] };
         add_op(m, (struct api_op){ .save_host_maintenance_request = &r });
     }
-    for (uint32_t i = 0; i < s->n_job_versions; i++) {
-        struct api_remove_tasks carrier = { .has_task_ids = true, .job_version = &s->job_versions[i] };
-        add_op(m, (struct api_op){ .remove_tasks = &carrier });
-    }
+    for (uint32_t i = 0; i < s->n_job_versions; i++)
+        add_carrier(m, (struct api_remove_tasks){ .job_version = &s->job_versions[i] });
     for (uint32_t i = 0; i < s->n_job_records; i++) {
         struct api_save_job_record save = { .record = &s->job_records[i] };
-        struct api_remove_tasks carrier = { .has_task_ids = true, .job_record = &save };
-        add_op(m, (struct api_op){ .remove_tasks = &carrier });
+        add_carrier(m, (struct api_remove_tasks){ .job_record = &save });
     }
-    for (uint32_t i = 0; i < s->n_persistent_volumes; i++) {
-        struct api_remove_tasks carrier = { .has_task_ids = true, .volume = &s->persistent_volumes[i] };
-        add_op(m, (struct api_op){ .remove_tasks = &carrier });
-    }
-    for (uint32_t i = 0; i < s->n_secrets; i++) {
-        struct api_remove_tasks carrier = { .has_task_ids = true, .secret = &s->secrets[i] };
-        add_op(m, (struct api_op){ .remove_tasks = &carrier });
-    }
-    for (uint32_t i = 0; i < s->n_feature_records; i++) {
-        struct api_remove_tasks carrier = { .has_task_ids = true, .feature_record = &s->feature_records[i] };
-        add_op(m, (struct api_op){ .remove_tasks = &carrier });
-    }
+    for (uint32_t i = 0; i < s->n_persistent_volumes; i++)
+        add_carrier(m, (struct api_remove_tasks){ .volume = &s->persistent_volumes[i] });
+    for (uint32_t i = 0; i < s->n_secrets; i++) add_carrier(m, (struct api_remove_tasks){ .secret = &s->secrets[i] });
+    for (uint32_t i = 0; i < s->n_feature_records; i++)
+        add_carrier(m, (struct api_remove_tasks){ .feature_record = &s->feature_records[i] });
 }
 
 /* The replica gets its vote last. After a crash, a log that is half written has none, and a second import refuses
@@ -250,7 +231,7 @@ static enum logtool_status write_state(struct logtool *t, struct storage *s, str
     return store_voting(t, s, made);
 }
 
-enum logtool_status logtool_import(struct logtool *t)
+enum logtool_status logtool_make(struct logtool *t)
 {
     struct buf why = { 0 };
     struct storage *s = NULL;
@@ -258,14 +239,15 @@ enum logtool_status logtool_import(struct logtool *t)
     struct storage_metadata m;
     struct backup_head head;
     enum logtool_status status = LOGTOOL_FAILED;
+
     int err = look_before(t, &why);
-    if (!err && backup_read(t->backup, &state, &head, &why)) {
+    if (!err && t->backup && backup_read(t->backup, &state, &head, &why)) {
         logtool_complain(t, "backup %s: %s; nothing was changed", t->backup, buf_cstr(&why));
         buf_reset(&why);
         err = ERR_INVALID;
     }
     if (!err) err = storage_open(t->path, 0, &s, &why);
-    if (!err && may_initialize(t, s, &m)) status = write_state(t, s, m, state);
+    if (!err && may_initialize(t, s, &m)) status = t->backup ? write_state(t, s, m, state) : store_voting(t, s, m);
     if (why.len) logtool_complain(t, "%s", buf_cstr(&why));
     storage_close(s);
     store_free(state);

@@ -1,6 +1,7 @@
 #include "admin/tools/salvage.h"
 
 #include "core/base/err.h"
+#include "core/base/order.h"
 #include "log/entry/decode.h"
 #include "log/entry/entry.h"
 #include "log/paxos/replica.h"
@@ -27,20 +28,15 @@ struct surveyor {
 
 /* ---- entries ---- */
 
-static void raise_time(int64_t *latest_ms, int64_t ms)
-{
-    if (ms > *latest_ms) *latest_ms = ms;
-}
-
 /* A transaction has no time of its own, but the events of tasks and updates do. */
 static void note_op_time(const struct api_op *op, int64_t *latest_ms)
 {
     for (uint32_t i = 0; op->save_tasks && i < op->save_tasks->n_tasks; i++) {
         const struct api_scheduled_task *task = &op->save_tasks->tasks[i];
-        if (task->n_task_events) raise_time(latest_ms, task->task_events[task->n_task_events - 1].timestamp);
+        if (task->n_task_events) *latest_ms = max_i64(*latest_ms, task->task_events[task->n_task_events - 1].timestamp);
     }
     if (op->save_job_update_event && op->save_job_update_event->event)
-        raise_time(latest_ms, op->save_job_update_event->event->timestamp_ms);
+        *latest_ms = max_i64(*latest_ms, op->save_job_update_event->event->timestamp_ms);
 }
 
 /* Decodes a whole entry, and raises *latest_ms to its timestamps. */
@@ -51,7 +47,7 @@ static int decode_entry(struct str entry, enum entry_kind *ret_kind, int64_t *la
     if (!err && d.kind == ENTRY_SNAPSHOT) {
         struct store *state = store_new();
         err = entry_decoder_state(&d, state, why);
-        if (!err) raise_time(latest_ms, d.timestamp_ms);
+        if (!err) *latest_ms = max_i64(*latest_ms, d.timestamp_ms);
         store_free(state);
     }
     for (bool more = !err && d.kind == ENTRY_TRANSACTION; more;) {
