@@ -92,8 +92,7 @@ static const char *translate(const char *word)
         { "deploy apply submit up", "'aurora job run'" },
     };
     for (size_t i = 0; i < sizeof(habits) / sizeof(*habits); i++)
-        for (struct str rest = str_c(habits[i].words); rest.n;)
-            if (str_eq(str_cut(&rest, ' '), str_c(word))) return habits[i].meant;
+        if (is_listed(str_c(word), habits[i].words)) return habits[i].meant;
     return NULL;
 }
 

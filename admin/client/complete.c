@@ -127,7 +127,7 @@ static struct texts join(int argc, char **argv, size_t *ret_known)
         if (goes_on)
             words.v[words.n - 1] = arena_strf(&client.arena, "%s%s", words.v[words.n - 1], argv[i]).p;
         else
-            parse_texts(argv[i], &words, NULL);
+            texts_add(&words, argv[i]);
         goes_on = is_break;
     }
     *ret_known = strlen(words.v[words.n - 1]) - (goes_on ? 0 : strlen(argv[argc - 1]));
@@ -144,6 +144,5 @@ enum status complete(int argc, char **argv)
         complete_admin(&c, &words);
     else
         complete_noun(&c, nouns, &words);
-    free(words.v);
     return c.is_file ? STATUS_CRASH : STATUS_OK;
 }

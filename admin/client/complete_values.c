@@ -31,10 +31,11 @@ static struct cluster *cluster_to_ask(const struct completion *c)
     return found;
 }
 
-static const struct api_result *ask(struct cluster *c, enum api_method method, const void *args)
+/* Empty after any error. */
+static struct api_result ask(const struct completion *c, enum api_method method, const void *args)
 {
-    struct api_response *r;
-    return c && !rpc_ask(c, method, args, RPC_ONCE, &client.arena, &r) ? r->result : NULL;
+    struct cluster *cluster = cluster_to_ask(c);
+    return cluster ? rpc_peek(cluster, method, args, RPC_ONCE, &client.arena) : (struct api_result){ 0 };
 }
 
 /* ---- clusters, roles, jobs ---- */
@@ -52,8 +53,7 @@ static void only_clusters(struct completion *c)
 static void add_roles_of(struct completion *c, const char *end)
 {
     struct api_get_role_summary_args args = { 0 };
-    const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_GET_ROLE_SUMMARY, &args);
-    const struct api_role_summary_result *all = r ? r->role_summary_result : NULL;
+    const struct api_role_summary_result *all = ask(c, API_METHOD_GET_ROLE_SUMMARY, &args).role_summary_result;
     for (uint32_t i = 0; all && i < all->n_summaries; i++) completion_add(c, all->summaries[i].role, end);
 }
 
@@ -66,8 +66,7 @@ static void add_roles(struct completion *c)
 static void add_jobs(struct completion *c, struct str role, struct str environment)
 {
     struct api_get_jobs_args args = { .owner_role = role };
-    const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_GET_JOBS, &args);
-    const struct api_get_jobs_result *all = r ? r->get_jobs_result : NULL;
+    const struct api_get_jobs_result *all = ask(c, API_METHOD_GET_JOBS, &args).get_jobs_result;
     for (uint32_t i = 0; all && i < all->n_configs; i++) {
         const struct api_job_key *key = all->configs[i].key;
         if (!key) continue;
@@ -83,8 +82,7 @@ static void add_instances(struct completion *c, const struct str parts[3])
     if (comma) c->kept = (size_t)(comma + 1 - c->word);
 
     struct api_get_job_status_args args = { .job = &(struct api_job_key){ parts[0], parts[1], parts[2] } };
-    const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_GET_JOB_STATUS, &args);
-    const struct api_job_status_result *status = r ? r->job_status_result : NULL;
+    const struct api_job_status_result *status = ask(c, API_METHOD_GET_JOB_STATUS, &args).job_status_result;
     for (uint32_t i = 0; status && i < status->n_instances; i++)
         completion_add(c, arena_strf(&client.arena, "%d", status->instances[i].instance_id), "");
 }
@@ -93,8 +91,7 @@ static void add_instances(struct completion *c, const struct str parts[3])
 static void add_secrets(struct completion *c, struct str role, struct str environment)
 {
     struct api_list_secrets_args args = { .role = role, .environment = environment };
-    const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_LIST_SECRETS, &args);
-    const struct api_secrets_result *all = r ? r->secrets_result : NULL;
+    const struct api_secrets_result *all = ask(c, API_METHOD_LIST_SECRETS, &args).secrets_result;
     for (uint32_t i = 0; all && i < all->n_secrets; i++) {
         const struct api_secret_summary *s = &all->secrets[i];
         if (s->environment.p && !environment.p)
@@ -107,8 +104,7 @@ static void add_secrets(struct completion *c, struct str role, struct str enviro
 static void add_applications(struct completion *c, struct str role, struct str environment)
 {
     struct api_list_applications_args args = { .role = role };
-    const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_LIST_APPLICATIONS, &args);
-    const struct api_applications_result *all = r ? r->applications_result : NULL;
+    const struct api_applications_result *all = ask(c, API_METHOD_LIST_APPLICATIONS, &args).applications_result;
     for (uint32_t i = 0; all && i < all->n_applications; i++) {
         const struct api_job_key *key = all->applications[i].key;
         if (key && str_eq(key->environment, environment)) completion_add(c, key->name, "");
@@ -175,16 +171,14 @@ static void add_states(struct completion *c)
 static void add_backups(struct completion *c)
 {
     struct api_list_backups_args args = { 0 };
-    const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_LIST_BACKUPS, &args);
-    const struct api_list_backups_result *all = r ? r->list_backups_result : NULL;
+    const struct api_list_backups_result *all = ask(c, API_METHOD_LIST_BACKUPS, &args).list_backups_result;
     for (uint32_t i = 0; all && i < all->n_backups; i++) completion_add(c, all->backups[i], "");
 }
 
 static void add_replicas(struct completion *c)
 {
     struct api_list_replicas_args args = { 0 };
-    const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_LIST_REPLICAS, &args);
-    const struct api_replica_group *all = r ? r->replica_group : NULL;
+    const struct api_replica_group *all = ask(c, API_METHOD_LIST_REPLICAS, &args).replica_group;
     for (uint32_t i = 0; all && i < all->n_replicas; i++) completion_add(c, replica_label(&all->replicas[i]), "");
 }
 
@@ -193,8 +187,8 @@ static void add_hosts(struct completion *c)
     struct http_exchange x = { .cluster = cluster_to_ask(c), .path = "/api/v1/cluster" };
     if (!x.cluster) return;
     http_run(&x);
-    const struct node *agents = node_member(node_read(str_c(buf_cstr(&x.answer)), &client.arena), "agents");
-    for (const struct node *agent = agents ? agents->first : NULL; agent; agent = agent->next)
+    const struct node *overview = node_read(str_c(buf_cstr(&x.answer)), &client.arena);
+    for (const struct node *agent = member_first(overview, "agents"); agent; agent = agent->next)
         completion_add(c, member_string(agent, "host"), "");
     http_release(&x);
 }

@@ -40,18 +40,19 @@ static enum status run(const struct verb *v, const char *command, int argc, char
     return st;
 }
 
+/* After an error, the list of commands goes to standard error. */
+static enum status print_list(struct buf *list, enum status st)
+{
+    return st ? fail(st, "%s", buf_take(list, &client.arena).p) : print_buf(list);
+}
+
 /* ---- aurora ---- */
 
 static enum status list_verbs(const struct noun *n, enum status st)
 {
     struct buf out = { 0 };
     list_subcommands(&out, n);
-    if (st)
-        say("%s", buf_cstr(&out));
-    else
-        print_buf(&out);
-    buf_release(&out);
-    return st;
+    return print_list(&out, st);
 }
 
 /* argv: the words after the noun. */
@@ -83,8 +84,7 @@ static enum status aurora(int argc, char **argv)
         argv[argc - 1] = "--help";
     }
     if (argc < 2 || is_help(argv[1])) {
-        print_buf(&help);
-        return STATUS_OK;
+        return print_buf(&help);
     }
     if (strcmp(argv[1], "--version") == 0) return print_version();
     const struct noun *n = noun_find(nouns, argv[1]);
@@ -99,9 +99,7 @@ static enum status list_commands(enum status st)
 {
     struct buf out = { 0 };
     list_admin_commands(&out);
-    if (st) return fail(st, "%s", buf_cstr(&out));
-    print_buf(&out);
-    return st;
+    return print_list(&out, st);
 }
 
 static enum status run_command(const char *name, int argc, char **argv)

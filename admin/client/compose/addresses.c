@@ -2,21 +2,12 @@
 #include "admin/client/compose/project.h"
 #include "core/base/map.h"
 
-#include <ctype.h>
-
 /* ---------------- a host and a port ---------------- */
 
 struct named_value {
     struct map_link by_name; /* first member; the name is in upper case */
     struct str value;
 };
-
-static struct str upper_case(struct str text)
-{
-    struct buf upper = { 0 };
-    for (uint32_t i = 0; i < text.n; i++) buf_addc(&upper, (char)toupper((unsigned char)text.p[i]));
-    return keep_text(&upper);
-}
 
 static void set_value(struct map *values, struct str name, struct str value)
 {

@@ -118,8 +118,8 @@ static struct item *load_files(struct scope *scope, struct texts paths, const st
 static struct texts paths_of(struct project *p, struct item *item)
 {
     if (item) item_make_list(item);
-    struct texts paths = { .v = ARENA_ARRAY(&client.arena, const char *, item_count(item) + 1) };
-    EACH_ITEM (path, expect(p, item, ITEM_LIST)) paths.v[paths.n++] = path_beside(path, text_of(p, path));
+    struct texts paths = { 0 };
+    EACH_ITEM (path, expect(p, item, ITEM_LIST)) texts_add(&paths, path_beside(path, text_of(p, path)));
     return paths;
 }
 

@@ -9,8 +9,7 @@
 
 /* Docker's defaults. */
 enum { CHECK_EVERY_SECS = 30, CHECK_TIMEOUT_SECS = 30, CHECK_RETRIES = 3 };
-/* Docker lets a container that is slow to start become healthy later. `job run` would fail. */
-enum { LEAST_GRACE_SECS = 60, MOST_GRACE_SECS = 86400 };
+enum { MOST_GRACE_SECS = 86400 };
 /* A job gets no connections until its check has passed, so an application's checks are frequent. */
 enum { MOST_EVERY_SECS = 10 };
 
@@ -275,8 +274,7 @@ static void translate_health(struct project *p, struct service *s)
 
     /* Compose waits for the retries before it gives up on a start, and never restarts an unhealthy container. */
     double grace = check_seconds(p, check, "start_period", 0) + (double)attempts * every;
-    grace = fmax(grace, FIRST_START_SECS);
-    job_set_duration(health, "grace", fmin(fmax(grace, LEAST_GRACE_SECS), MOST_GRACE_SECS));
+    job_set_duration(health, "grace", fmin(fmax(grace, FIRST_START_SECS), MOST_GRACE_SECS));
     item_set_text(health, "failures", STR("unlimited"));
     if (attempts > 1) item_set_number(health, "unavailable_after", (double)attempts);
 

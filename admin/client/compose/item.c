@@ -155,13 +155,6 @@ struct str next_word(struct str *text, const char *separators)
     return arena_str(&client.arena, word);
 }
 
-struct str lower_case(struct str text)
-{
-    struct buf lower = { 0 };
-    for (uint32_t i = 0; i < text.n; i++) buf_addc(&lower, (char)tolower((unsigned char)text.p[i]));
-    return keep_text(&lower);
-}
-
 struct str with_sample_values(struct str text)
 {
     struct buf out = { 0 };
@@ -171,13 +164,6 @@ struct str with_sample_values(struct str text)
     }
     buf_add_str(&out, text);
     return keep_text(&out);
-}
-
-bool is_listed(struct str word, const char *list)
-{
-    for (struct str rest = str_c(list); rest.n;)
-        if (str_eq(str_cut(&rest, ' '), word)) return true;
-    return false;
 }
 
 bool matches_any(struct str word, const char *patterns)

@@ -65,11 +65,8 @@ struct str command_line(const struct item *command);
 struct str text_after(struct str text, size_t n);
 /* Removes the next word from the text. It is empty at the end. */
 struct str next_word(struct str *text, const char *separators);
-struct str lower_case(struct str text);
 /* With a letter in place of each {{name}}, so that the rest can be checked. */
 struct str with_sample_values(struct str text);
-/* Whether the word is in a list that is separated by spaces. */
-bool is_listed(struct str word, const char *list);
 /* Whether the word matches one of these shell patterns, which are separated by spaces. */
 bool matches_any(struct str word, const char *patterns);
 /* Whether a part of a name such as "db-migrate" is in a list. */

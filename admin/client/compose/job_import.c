@@ -178,7 +178,7 @@ static enum status check_bound_key(void)
 static enum status run_import(void)
 {
     if (!o.file == !o.files.n) return usage_error(&job_import, "name either one FILE, or each file with -f");
-    if (o.file) parse_texts(o.file, &o.files, NULL);
+    if (o.file) texts_add(&o.files, o.file);
     o.file = o.files.v[0];
     const struct texts *binds = NULL;
     enum status st = check_application();

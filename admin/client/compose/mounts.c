@@ -647,7 +647,7 @@ static void translate_volumes(struct mounter *m)
 /* An entry of a service's `secrets` or `configs`. */
 struct grant {
     const struct item *at;
-    struct item *definition; /* in the project's field of the same name; NULL after an error */
+    struct item *definition; /* in the project's field of the same name */
     struct str target;
 };
 
@@ -663,20 +663,19 @@ struct str grant_target(const struct item *entry, const char *field)
         arena_strf(&client.arena, "%s/%s", strcmp(field, "secrets") == 0 ? "/run/secrets" : "", path.p));
 }
 
-static struct grant read_grant(struct project *p, const struct item *entry, const char *field)
+static void translate_grants(struct mounter *m, const char *field, void (*translate)(struct mounter *, struct grant))
 {
-    const struct item *source = entry;
-    if (entry->kind == ITEM_MAP) source = item_take(entry, "source");
-    struct grant grant = { .at = entry };
-    if (source) grant.definition = expect(p, item_find(item_take(p->root, field), text_of(p, source)), ITEM_MAP);
-    if (!grant.definition) {
-        project_error(p, entry, "this entry must name one of the \"%s\" at the top of the file", field);
-        return grant;
+    struct project *p = m->p;
+    EACH_ITEM (entry, expect(p, item_take(m->s->from, field), ITEM_LIST)) {
+        const struct item *source = entry->kind == ITEM_MAP ? item_take(entry, "source") : entry;
+        struct item *definition = source ? item_find(item_take(p->root, field), text_of(p, source)) : NULL;
+        if (!expect(p, definition, ITEM_MAP)) {
+            project_error(p, entry, "this entry must name one of the \"%s\" at the top of the file", field);
+            continue;
+        }
+        definition->is_read = true;
+        translate(m, (struct grant){ entry, definition, grant_target(entry, field) });
     }
-
-    grant.definition->is_read = true;
-    grant.target = grant_target(entry, field);
-    return grant;
 }
 
 /* The secret that `environment` of a definition names, or NULL after an error. */
@@ -748,12 +747,6 @@ void translate_mounts(struct project *p, struct service *s)
     translate_volumes(&m);
     write_data(&m);
 
-    EACH_ITEM (entry, expect(p, item_take(s->from, "secrets"), ITEM_LIST)) {
-        struct grant grant = read_grant(p, entry, "secrets");
-        if (grant.definition) translate_secret(&m, grant);
-    }
-    EACH_ITEM (entry, expect(p, item_take(s->from, "configs"), ITEM_LIST)) {
-        struct grant grant = read_grant(p, entry, "configs");
-        if (grant.definition) translate_config(&m, grant);
-    }
+    translate_grants(&m, "secrets", translate_secret);
+    translate_grants(&m, "configs", translate_config);
 }

@@ -145,19 +145,6 @@ static void add_mapping(struct port_list *list, const struct item *entry, struct
     }
 }
 
-static struct port_list *published_ports(struct project *p, struct service *s)
-{
-    struct port_list *list = ARENA_NEW(&client.arena, struct port_list);
-    list->p = p;
-    list->s = s;
-
-    /* Compose ignores `ports` on the host's network. */
-    if (item_is(item_find(s->from, STR("network_mode")), "host")) return list;
-    EACH_ITEM (entry, expect(p, item_take(s->from, "ports"), ITEM_LIST))
-        add_mapping(list, entry, read_mapping(p, entry));
-    return list;
-}
-
 /* ---------------- ports for the other services ---------------- */
 
 static void add_exposed(struct port_list *list, const struct item *entry)
@@ -330,15 +317,19 @@ void write_ports(struct service *s)
 
 void read_ports(struct project *p, struct service *s)
 {
-    struct port_list *list = s->ports = published_ports(p, s);
+    struct port_list *list = s->ports = ARENA_NEW(&client.arena, struct port_list);
+    list->p = p;
+    list->s = s;
     const struct item *mode = item_take(s->from, "network_mode");
     if (item_is(mode, "host")) {
-        /* A job without mapped ports is on the agent's network. */
+        /* Compose ignores `ports` there. A job without mapped ports is on the agent's network. */
         item_skip(item_find(s->from, STR("ports")));
         item_skip(item_find(s->from, STR("expose")));
         note_add(p, mode, "the job shares the agent's network; reserve its ports as \"ports: {NAME: {host: NUMBER}}\"");
         return;
     }
+    EACH_ITEM (entry, expect(p, item_take(s->from, "ports"), ITEM_LIST))
+        add_mapping(list, entry, read_mapping(p, entry));
     if (mode && !is_listed(text_of(p, mode), "bridge default"))
         note_untranslated(p, mode,
                           "network_mode: only \"sidecars\" share a network; other jobs use each other's names");

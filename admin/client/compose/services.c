@@ -124,13 +124,11 @@ bool service_is_mentioned(const struct project *p, const struct service *s)
 /* A name that is the same in DNS. */
 static struct str job_name_of(struct str service)
 {
-    struct buf name = { 0 };
-    for (uint32_t i = 0; i < service.n && i < MAX_LABEL_BYTES; i++) {
-        char c = (char)tolower((unsigned char)service.p[i]);
-        if (!isalnum((unsigned char)c) && c != '_') c = '-';
-        buf_addc(&name, c);
-    }
-    return keep_text(&name);
+    if (service.n > MAX_LABEL_BYTES) service.n = MAX_LABEL_BYTES;
+    struct str name = lower_case(service);
+    for (char *c = (char *)name.p; c < name.p + name.n; c++)
+        if (!isalnum((unsigned char)*c) && *c != '_') *c = '-';
+    return name;
 }
 
 static void name_job(struct project *p, struct service *s)

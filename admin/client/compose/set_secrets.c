@@ -87,8 +87,7 @@ enum status project_set_secrets(struct project *p)
         struct api_set_secret_args args = request_for(&owner, secret);
         if (!args.bytes.p) continue;
 
-        struct api_response *r;
-        st = rpc_ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &client.arena, &r);
+        st = rpc_do(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT);
         if (st) return fail(st, "The secret %s is not set.", secret->name.p);
         secret->state = SECRET_SET;
     }

@@ -36,13 +36,6 @@ static void set_secret(struct service *s, struct str name, struct compose_secret
     set_template(s, name, arena_strf(&client.arena, "%%secret:%s%%", secret_use(secret).p));
 }
 
-/* For a value that only this service has. */
-static void set_own_secret(struct project *p, struct service *s, struct env_variable variable)
-{
-    set_secret(s, variable.name,
-               secret_add(p, s->job_name, variable.name, (struct compose_secret){ .value = variable.value }));
-}
-
 /* For the variables with which the usual images turn their passwords off. */
 static void note_open_database(struct project *p, const struct item *at, struct env_variable v)
 {
@@ -89,7 +82,9 @@ static void translate_variable(struct project *p, struct service *s, struct item
     if (field->masked.p && secrets_use_masked(p, field)) {
         set_template(s, field->name, field->masked);
     } else if (field->masked.p || (p->hides_passwords && has_password(field->scope, variable))) {
-        set_own_secret(p, s, variable);
+        /* Only this service has the value. */
+        set_secret(s, field->name,
+                   secret_add(p, s->job_name, field->name, (struct compose_secret){ .value = field->text }));
     } else {
         /* The Compose file itself shows this one, and a job with it runs without further steps. */
         set_plain(s, variable);

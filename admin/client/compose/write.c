@@ -329,16 +329,6 @@ static void report_notes(const struct project *p, enum note_rank rank)
     }
 }
 
-static void report_commands(const struct project *p)
-{
-    struct buf commands = { 0 };
-    add_commands(&commands, p, "");
-    for (struct str rest = keep_text(&commands); rest.n;) {
-        struct str line = str_cut(&rest, '\n');
-        say("%.*s", STR_ARG(line));
-    }
-}
-
 static void report_secrets(const struct project *p, enum secret_state state, const char *heading)
 {
     struct buf names = { 0 };
@@ -357,7 +347,9 @@ void project_report(const struct project *p)
 {
     if (has_notes(p, NOTE_ACTION, NOTE_ACTION)) say(ACTION_HEADING);
     report_notes(p, NOTE_ACTION);
-    report_commands(p);
+    struct buf commands = { 0 };
+    add_commands(&commands, p, "");
+    say_lines(&commands);
     if (has_notes(p, NOTE_LOSS, NOTE_OTHER)) say("Check these differences:");
     for (enum note_rank rank = NOTE_LOSS; rank <= NOTE_OTHER; rank++) report_notes(p, rank);
 }

@@ -1,7 +1,6 @@
 /* aurora app list, status, history, revert and abort */
 #include "admin/client/job/release.h"
 #include "admin/client/job/rollout.h"
-#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/consent.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
@@ -23,23 +22,8 @@ static const struct option key_options[] = {
     OPTIONS_END,
 };
 
-static const char *number_text(int32_t n)
-{
-    return n ? arena_strf(&client.arena, "%d", n).p : "-";
-}
-
-/* STATUS_PARAMETER if there is no such application. */
-static enum status ask(struct cluster *c, enum api_method method, const void *args, const struct tdesc *type, void *ret)
-{
-    struct api_response *r;
-    enum status st = rpc_call(c, method, args, RPC_REPEAT, &client.arena, &r);
-    if (st) return st;
-    if (rpc_check(r)) return r->response_code == API_RESPONSE_CODE_INVALID_REQUEST ? STATUS_PARAMETER : STATUS_REFUSED;
-    return rpc_result(r, type, ret);
-}
-
-static enum status fetch(const struct job_key *key, bool with_changes, struct cluster **ret_cluster,
-                         const struct api_application **ret)
+enum status application_fetch(const struct job_key *key, bool with_changes, struct cluster **ret_cluster,
+                              const struct api_application **ret)
 {
     struct api_application *app = ARENA_NEW(&client.arena, struct api_application);
     *ret = app;
@@ -47,13 +31,7 @@ static enum status fetch(const struct job_key *key, bool with_changes, struct cl
     struct api_get_application_args args = { .application = &application };
     if (with_changes) THRIFT_SET(&args, with_changes, true);
     enum status st = cluster_find(key->cluster, ret_cluster);
-    return st ? st : ask(*ret_cluster, API_METHOD_GET_APPLICATION, &args, &api_application_desc, app);
-}
-
-enum status application_fetch(const struct job_key *key, struct cluster **ret_cluster,
-                              const struct api_application **ret)
-{
-    return fetch(key, false, ret_cluster, ret);
+    return st ? st : rpc_fetch_existing(*ret_cluster, API_METHOD_GET_APPLICATION, &args, &api_application_desc, app);
 }
 
 const struct api_application *application_among(const struct api_applications_result *all,
@@ -62,13 +40,6 @@ const struct api_application *application_among(const struct api_applications_re
     for (uint32_t i = 0; all && i < all->n_applications; i++)
         if (all->applications[i].key && job_key_eq(all->applications[i].key, key)) return &all->applications[i];
     return NULL;
-}
-
-bool application_has_job(const struct api_application *app, struct str name)
-{
-    for (uint32_t i = 0; i < app->n_job_names; i++)
-        if (str_eq(app->job_names[i], name)) return true;
-    return false;
 }
 
 /* ---- list ---- */
@@ -96,8 +67,8 @@ static void print_list(const struct api_applications_result *all)
     struct table_out table = { 0 };
     table_row(&table, "APPLICATION", "RELEASE", "STATE", "ADDRESSES", NULL);
     for (const struct api_application *app = all->applications; app < all->applications + all->n_applications; app++)
-        table_row(&table, job_key_text(app->key, &client.arena).p, number_text(app->release), state_text(app),
-                  addresses_text(app->addresses, app->n_addresses), NULL);
+        table_row(&table, job_key_text(app->key, &client.arena).p, count_text(app->release, app->release),
+                  state_text(app), addresses_text(app->addresses, app->n_addresses), NULL);
     table_print(&table);
 }
 
@@ -108,8 +79,8 @@ static enum status list(void)
     enum status st = pattern_complete(&app_list, &o.pattern);
     if (!st) st = cluster_find(o.pattern.cluster, &c);
     if (!st)
-        st = ask(c, API_METHOD_LIST_APPLICATIONS, &(struct api_list_applications_args){ 0 },
-                 &api_applications_result_desc, &all);
+        st = rpc_fetch_existing(c, API_METHOD_LIST_APPLICATIONS, &(struct api_list_applications_args){ 0 },
+                                &api_applications_result_desc, &all);
     if (st) return st;
 
     uint32_t n = 0;
@@ -155,7 +126,7 @@ static void print_jobs(const struct api_application *app)
     printf("\n");
     table_row(&table, "JOB", "RELEASE", "STATE", "REASON", NULL);
     for (const struct api_application_job *j = app->jobs; j < app->jobs + app->n_jobs; j++)
-        table_row(&table, job_key_text(j->key, &client.arena).p, number_text(j->release),
+        table_row(&table, job_key_text(j->key, &client.arena).p, count_text(j->release, j->release),
                   enum_words(&api_job_state_enum, j->state), one_line(j->reason), NULL);
     table_print(&table);
 
@@ -163,16 +134,13 @@ static void print_jobs(const struct api_application *app)
         if (j->note.n) printf("%s: %s\n", job_key_text(j->key, &client.arena).p, one_line(j->note));
 }
 
-static enum status show_status(void)
+enum status app_show_status(const struct job_key *key)
 {
     struct cluster *c;
     const struct api_application *app;
-    enum status st = application_fetch(&o.key, &c, &app);
+    enum status st = application_fetch(key, false, &c, &app);
     if (st) return st;
-    if (client.json) {
-        print_json(&api_application_desc, app);
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_application_desc, app);
 
     printf("%s\n", one_line(app->summary));
     if (app->state == API_APPLICATION_STATE_RELEASE_FAILED) release_print_last_failure(c, app, "");
@@ -184,10 +152,9 @@ static enum status show_status(void)
     return STATUS_OK;
 }
 
-enum status app_show_status(const struct job_key *key)
+static enum status show_status(void)
 {
-    o.key = *key;
-    return show_status();
+    return app_show_status(&o.key);
 }
 
 const struct verb app_status = {
@@ -228,15 +195,15 @@ static enum status history(void)
 {
     struct cluster *c;
     const struct api_application *app;
-    enum status st = fetch(&o.key, true, &c, &app);
+    enum status st = application_fetch(&o.key, true, &c, &app);
 
     /* Release 0.10.0 ignores withChanges. */
     for (uint32_t i = 0; !st && i < app->n_releases; i++)
         if (!app->releases[i].n_jobs) st = complete_release(c, &app->releases[i]);
     if (st) return st;
 
-    if (client.json) print_json(&api_application_desc, app);
-    for (uint32_t i = 0; i < app->n_releases && !client.json; i++) {
+    if (client.json) return print_json(&api_application_desc, app);
+    for (uint32_t i = 0; i < app->n_releases; i++) {
         print_heading(&app->releases[i], app);
         print_changes(&app->releases[i]);
     }
@@ -305,7 +272,7 @@ static enum status abort_release(void)
     struct api_abort_release_args args = { .application = &o.key.job, .message = str_c(o.message) };
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = rpc_wait_ready(c);
-    if (!st && only_plans()) return status_of_call(plan_show(c, API_METHOD_ABORT_RELEASE, &args));
+    if (!st && client.dry_run) return status_of_call(plan_show(c, API_METHOD_ABORT_RELEASE, &args));
 
     struct api_response *dry = NULL;
     if (!st) st = rpc_dry_run(c, API_METHOD_ABORT_RELEASE, &args, &dry);

@@ -110,8 +110,7 @@ static enum status await_end(struct cluster *c, const struct api_destruction *pl
         enum status st = find_application(c, &a, &app);
         exists = app != NULL;
         is_at_work = app && app->destroying;
-        if (app && app->destruction_error.p)
-            error = arena_strf(&client.arena, "%s", one_line(app->destruction_error)).p;
+        if (app && app->destruction_error.p) error = one_line(app->destruction_error);
         if (is_at_work && !has_reported && wait_elapsed_ms(&w) > QUIET_DEPLOYMENT_MS) {
             say("%s", one_line(app->summary));
             has_reported = true;
@@ -126,9 +125,7 @@ static enum status await_end(struct cluster *c, const struct api_destruction *pl
 
 static bool is_among(const struct api_job_key *key, const struct str *names, uint32_t n)
 {
-    for (uint32_t i = 0; i < n; i++)
-        if (str_eq(key->environment, o.key.job.environment) && str_eq(key->name, names[i])) return true;
-    return false;
+    return str_eq(key->environment, o.key.job.environment) && names_have(names, n, key->name);
 }
 
 static bool has_files_left(const struct api_volumes_result *all, const struct api_environment_data *deleted)
@@ -182,7 +179,7 @@ static enum status destroy(void)
     st = rpc_ask(c, API_METHOD_DESTROY_APPLICATION, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     const struct api_destruction *plan = r->result->destruction;
-    if (!is_complete(plan)) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    if (!is_complete(plan)) return fail_without_result();
     if (client.json) print_json(&api_destruction_desc, plan);
     if (!client.json && o.yes) print_plan(stdout, plan);
     if (o.detach) return STATUS_OK;

@@ -1,7 +1,7 @@
 /* aurora app restart */
 #include "admin/client/job/job_restart.h"
 #include "admin/client/job/release.h"
-#include "admin/client/lib/blocked.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
 #include "core/thrift/task_data.h"
@@ -54,7 +54,7 @@ static enum status list_services(struct cluster *c, const struct api_application
     const struct api_release *r = result->release;
     *ret = (struct key_list){ .v = ARENA_ARRAY(&client.arena, struct job_key, r->n_jobs + app->n_job_names) };
     for (uint32_t i = 0; i < r->n_jobs && !st; i++)
-        if (application_has_job(app, r->jobs[i].key->name)) st = consider(c, r->jobs[i].key, ret);
+        if (names_have(app->job_names, app->n_job_names, r->jobs[i].key->name)) st = consider(c, r->jobs[i].key, ret);
     for (uint32_t i = 0; i < app->n_job_names && !st; i++)
         if (!has_job(r, app->job_names[i]))
             st = consider(c, &(struct api_job_key){ app->key->role, app->key->environment, app->job_names[i] }, ret);
@@ -65,7 +65,7 @@ static enum status restart(void)
 {
     struct cluster *c;
     const struct api_application *app;
-    enum status st = application_fetch(&o.key, &c, &app);
+    enum status st = application_fetch(&o.key, false, &c, &app);
     if (st) return st;
     if (app->active_release)
         return fail(STATUS_REFUSED, "Release %d is in progress. Wait for its end, or run 'aurora app abort %s'.",

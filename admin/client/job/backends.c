@@ -54,10 +54,7 @@ static void note_listed_port(const struct api_job_endpoints_result *r, struct ba
 /* Agents choose their own names, which must not become directives of the load balancer. */
 static bool is_host_name(struct str host)
 {
-    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:";
-    for (uint32_t i = 0; i < host.n; i++)
-        if (!memchr(allowed, host.p[i], sizeof(allowed) - 1)) return false;
-    return host.n > 0;
+    return host.n && strspn(host.p, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:") == host.n;
 }
 
 struct rendering {
@@ -136,17 +133,14 @@ enum status backends_write(const char *path, const struct buf *text)
 
     char *resolved = realpath(path, NULL); /* a symbolic link stays one */
     const char *target = resolved ? resolved : path;
-    struct buf temporary = { 0 };
-    buf_addf(&temporary, "%s.XXXXXX", target);
-    (void)buf_cstr(&temporary);
-
-    struct file_draft draft = file_draft_create((char *)temporary.data);
+    struct arena a = { 0 };
+    struct file_draft draft = file_draft_create((char *)arena_strf(&a, "%s.XXXXXX", target).p);
     if (!draft.error && exists) copy_access(draft.fd, target, &old);
     file_draft_add(&draft, text->data, text->len);
     if (!draft.error && fchmod(draft.fd, exists ? old.st_mode & 0777 : 0644) != 0) draft.error = errno;
     int err = file_draft_publish(&draft, target, DURABLE_CONTENT);
 
-    buf_release(&temporary);
+    arena_release(&a);
     free(resolved);
     return err ? fail(STATUS_FAILED, "Cannot write %s: %s", path, strerror(err)) : STATUS_OK;
 }

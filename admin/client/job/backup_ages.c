@@ -63,39 +63,30 @@ static void add_name(struct names *names, const struct cluster *c, const struct 
     if (names->n++ < MOST_NAMED) buf_addf(&names->text, ", %s", data_name(c, job, instance));
 }
 
-static void add_all_data(struct names *names, const struct cluster *c, const struct api_volumes_result *r)
-{
-    for (const struct api_persistent_volume *v = r->volumes; v < r->volumes + r->n_volumes; v++)
-        if (!v->spare && !v->lost && v->state == API_VOLUME_STATE_READY) add_name(names, c, v->job, v->instance);
-    for (const struct api_shared_directory *d = r->directories; d < r->directories + r->n_directories; d++)
-        if (!d->lost && !d->absent) add_name(names, c, d->key, SHARED_DIRECTORY);
-}
-
 /* Releases the names. Returns NULL if there are none. */
 static const char *sentence_of(struct names *names, const char *beginning)
 {
     if (!names->n) return NULL;
     if (names->n > MOST_NAMED) buf_addf(&names->text, " and %u more", names->n - MOST_NAMED);
-    struct str text = arena_strf(&client.arena, "%s, there is no backup of %s.", beginning, buf_cstr(&names->text) + 2);
-    buf_release(&names->text);
-    return text.p;
+    return arena_strf(&client.arena, "%s, there is no backup of %s.", beginning,
+                      buf_take(&names->text, &client.arena).p + 2)
+        .p;
 }
 
-/* NULL if there is no data. */
-static const char *describe_unprotected(const struct cluster *c, const struct api_volumes_result *r)
+/* For a cluster without off-site copies. NULL if there is no data. */
+static const char *describe_all_data(struct names *names, const struct cluster *c, const struct api_volumes_result *r)
 {
-    struct names names = { 0 };
-    add_all_data(&names, c, r);
-    return sentence_of(&names, "Without -offsite_file");
+    for (const struct api_persistent_volume *v = r->volumes; v < r->volumes + r->n_volumes; v++)
+        if (!v->spare && !v->lost && v->state == API_VOLUME_STATE_READY) add_name(names, c, v->job, v->instance);
+    for (const struct api_shared_directory *d = r->directories; d < r->directories + r->n_directories; d++)
+        if (!d->lost && !d->absent) add_name(names, c, d->key, SHARED_DIRECTORY);
+    return sentence_of(names, "Without -offsite_file");
 }
 
 const char *backup_lacking_in_production(const struct cluster *c, const struct api_volumes_result *r)
 {
     struct names names = { .wants_only_production = true };
-    if (!r->offsite) {
-        add_all_data(&names, c, r);
-        return sentence_of(&names, "Without -offsite_file");
-    }
+    if (!r->offsite) return describe_all_data(&names, c, r);
 
     /* A cluster that only reads copies keeps no records of them. */
     if (r->offsite->read_only) return NULL;
@@ -108,11 +99,10 @@ const char *backup_lacking_in_production(const struct cluster *c, const struct a
 
 struct texts backup_ages(const struct cluster *c, const struct api_volumes_result *r)
 {
-    uint32_t n_items = r->offsite ? r->offsite->n_items : 0;
-    struct texts lines = { .v = ARENA_ARRAY(&client.arena, const char *, (size_t)n_items + 1) };
-    for (uint32_t i = 0; i < n_items; i++) lines.v[lines.n++] = describe_item(c, r->offsite, &r->offsite->items[i]);
-
-    const char *unprotected = r->offsite ? NULL : describe_unprotected(c, r);
-    if (unprotected) lines.v[lines.n++] = unprotected;
+    struct texts lines = { 0 };
+    for (uint32_t i = 0; r->offsite && i < r->offsite->n_items; i++)
+        texts_add(&lines, describe_item(c, r->offsite, &r->offsite->items[i]));
+    const char *unprotected = r->offsite ? NULL : describe_all_data(&(struct names){ 0 }, c, r);
+    if (unprotected) texts_add(&lines, unprotected);
     return lines;
 }

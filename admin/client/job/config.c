@@ -28,8 +28,7 @@ static enum status run(void)
     for (uint32_t i = 0; i < jobs.n; i++)
         buf_addf(&out, client.json ? "%s\"%s\"" : "%s%s", i ? ", " : "", key_of(&jobs.v[i]));
     buf_addc(&out, ']');
-    print_buf(&out);
-    return STATUS_OK;
+    return print_buf(&out);
 }
 
 const struct verb config_list = {

@@ -23,12 +23,6 @@ static const struct option job_options[] = {
     OPTIONS_END,
 };
 
-static const char *page_of_job(struct cluster *c)
-{
-    const char *page = cluster_page(c, o.key.job.role.p, o.key.job.environment.p, o.key.job.name.p);
-    return page ? page : "";
-}
-
 /* ---- schedule ---- */
 
 static const struct option schedule_options[] = {
@@ -53,7 +47,9 @@ static enum status schedule(void)
         return st ? st : output_done(job_json(&o.key), "Would schedule %s.", o.key.text);
     }
     st = rpc_do(c, API_METHOD_SCHEDULE_CRON_JOB, &args, RPC_REPEAT);
-    return st ? st : output_done(job_json(&o.key), "Cron job scheduled, status can be viewed at %s", page_of_job(c));
+    return st ? st
+              : output_done(job_json(&o.key), "Cron job scheduled, status can be viewed at %s",
+                            job_page(c, &o.key.job));
 }
 
 const struct verb cron_schedule = {
@@ -107,11 +103,11 @@ static void print_start(struct cluster *c)
     if (client.json)
         printf("{\"job\":\"%s\"%s}\n", o.key.text, is_skipped ? ",\"skipped\":true" : "");
     else if (is_skipped)
-        printf("The run was skipped, because an earlier one is still in progress: %s\n", page_of_job(c));
+        printf("The run was skipped, because an earlier one is still in progress: %s\n", job_page(c, &o.key.job));
     else if (run && run->last_exit && !run->last_exit->task_id.n)
         printf("The run has failed. %s\n", one_line(run->last_exit->message));
     else
-        printf("The cron job has been started: %s\n", page_of_job(c));
+        printf("The cron job has been started: %s\n", job_page(c, &o.key.job));
 }
 
 static enum status start(void)
@@ -126,7 +122,7 @@ static enum status start(void)
     if (!st) st = rpc_do(c, API_METHOD_START_CRON_JOB, &args, RPC_ONCE);
     if (st) return st;
     if (!o.wait || !client.json) print_start(c);
-    if (o.open_browser) open_browser(page_of_job(c));
+    if (o.open_browser) open_browser(job_page(c, &o.key.job));
     if (!o.wait) return STATUS_OK;
     if (!before) return fail(STATUS_UNKNOWN, "This scheduler does not report the runs of a job.");
     return rollout_follow(&(struct rollout){ .cluster = c, .key = &o.key, .action = "START", .before_run = before });

@@ -64,7 +64,7 @@ enum status jobs_of_pattern_or_file(const struct verb *v, struct job_pattern *p,
     struct key_list keys;
     enum status st = keys_of_file(NULL, &keys);
     *p = (struct job_pattern){ 0 };
-    *ret = (struct job_list){ ARENA_ARRAY(&client.arena, struct found_job, keys.n), keys.n, keys.n };
+    *ret = (struct job_list){ ARENA_ARRAY(&client.arena, struct found_job, keys.n), keys.n };
     for (uint32_t i = 0; !st && i < keys.n; i++) {
         ret->v[i] = (struct found_job){ .key = keys.v[i].job, .text = keys.v[i].text, .may_be_cron = true };
         st = cluster_find(keys.v[i].cluster, &ret->v[i].cluster);

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#define KINDS "task,update,host,job"
 #define AGAIN_MS 1000
 #define PATIENCE_MS (10 * 60 * 1000)
 
@@ -18,17 +19,12 @@ static struct {
     int recent;
 } o;
 
-static bool is_kind(struct str s)
-{
-    return str_eq(s, STR("task")) || str_eq(s, STR("update")) || str_eq(s, STR("host")) || str_eq(s, STR("job"));
-}
-
 static bool parse_kinds(const char *text, void *to, struct buf *why)
 {
     for (const char *p = text; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL) {
         struct str s = { p, (uint32_t)strcspn(p, ",") };
-        if (is_kind(s)) continue;
-        buf_addf(why, "unknown kind '%.*s': choose from task,update,host,job", STR_ARG(s));
+        if (is_listed(s, KINDS)) continue;
+        buf_addf(why, "unknown kind '%.*s': choose from " KINDS, STR_ARG(s));
         return false;
     }
     return parse_text(text, to, why);
@@ -36,7 +32,7 @@ static bool parse_kinds(const char *text, void *to, struct buf *why)
 
 static const struct option options[] = {
     OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &o.pattern, "the jobs; '*' is a wildcard"),
-    VALUE("kind", 'k', "task,update,host,job", parse_kinds, &o.kinds, "only events of these kinds"),
+    VALUE("kind", 'k', KINDS, parse_kinds, &o.kinds, "only events of these kinds"),
     VALUE("recent", 'n', "N", parse_int, &o.recent, "begin with the newest N events, at most 1000"),
     OPTIONS_END,
 };
@@ -87,24 +83,18 @@ static void print_event(struct str kind, const struct node *e)
     buf_release(&subject);
 }
 
-/* A line with a JSON object, which also tells the kind. */
-static void print_json_event(struct str kind, struct str data)
-{
-    printf("{\"kind\":\"%.*s\",%.*s\n", STR_ARG(kind), (int)data.n - 1, data.p + 1);
-}
-
 static void on_event(struct str kind, struct str data, void *arg)
 {
     (void)arg;
     struct arena a = { 0 };
     const struct node *e = node_read(data, &a);
-    if (str_eq(kind, STR("reset")))
-        warn("some events were missed");
-    else if (!is_kind(kind))
-        e = NULL; /* hello, leader, ping */
-    else if (e && is_wanted(e) && client.json)
-        print_json_event(kind, data);
-    else if (e && is_wanted(e) && !node_member(e, "removed")) /* that an old task is forgotten interests nobody */
+    if (str_eq(kind, STR("reset"))) warn("some events were missed");
+
+    /* The other kinds are hello, leader and ping. In JSON, the object also gets its kind. */
+    bool is_shown = is_listed(kind, KINDS) && e && is_wanted(e);
+    if (is_shown && client.json)
+        printf("{\"kind\":\"%.*s\",%.*s\n", STR_ARG(kind), (int)data.n - 1, data.p + 1);
+    else if (is_shown && !node_member(e, "removed")) /* that an old task is forgotten interests nobody */
         print_event(kind, e);
     arena_release(&a);
 }
@@ -165,7 +155,7 @@ static enum status run(void)
         buf_reset(&s.events.text);
     }
     buf_release(&s.events.text);
-    return st ? st : fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
+    return st ? st : fail_for_silence(c);
 }
 
 const struct verb events = {

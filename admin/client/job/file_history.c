@@ -95,7 +95,7 @@ static enum status fetch_history(struct job_key *key, struct api_job_history_res
     enum status st = cluster_find(key->cluster, &c);
     if (!st) st = rpc_call(c, API_METHOD_GET_JOB_HISTORY, &args, RPC_REPEAT, &client.arena, &r);
     if (st || r->response_code == API_RESPONSE_CODE_INVALID_REQUEST) return st;
-    if (r->result && r->result->job_history_result) *ret = *r->result->job_history_result;
+    if (r->result->job_history_result) *ret = *r->result->job_history_result;
     return rpc_check(r);
 }
 

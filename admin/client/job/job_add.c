@@ -53,17 +53,14 @@ static void note_instances(const struct job_key *added)
 {
     struct buf ids = { 0 };
     for (uint32_t i = 0; i < added->n_instances; i++) buf_addf(&ids, "%s%d", i ? ", " : "", added->instances[i]);
-    note("Querying instance statuses: [%s]", buf_cstr(&ids));
-    buf_release(&ids);
+    note("Querying instance statuses: [%s]", buf_take(&ids, &client.arena).p);
 }
 
 static enum status run(void)
 {
     struct cluster *c;
     struct tasks active = { 0 };
-    struct job_key whole = o.key;
-    whole.has_instances = false;
-    whole.n_instances = 0;
+    struct job_key whole = { .job = o.key.job };
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = tasks_of_job(c, &whole, true, false, &client.arena, &active);
     if (!st) st = check_instances(&o.key, &active);

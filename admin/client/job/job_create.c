@@ -28,14 +28,6 @@ static const struct option options[] = {
     OPTIONS_END,
 };
 
-/* STATUS_FAILED is what Aurora's client returns for all that the scheduler refuses here. */
-static enum status create(struct cluster *c, const struct job *job)
-{
-    struct api_create_job_args args = { job->description };
-    enum status st = rpc_do(c, API_METHOD_CREATE_JOB, &args, RPC_ONCE);
-    return st == STATUS_REFUSED ? STATUS_FAILED : st;
-}
-
 static enum status print_plan(struct cluster *c, const struct job *job)
 {
     struct api_create_job_args args = { job->description };
@@ -48,16 +40,6 @@ static enum status print_plan(struct cluster *c, const struct job *job)
                              : plural((uint64_t)job->description->instance_count, "instance"));
 }
 
-static void print_result(const char *page)
-{
-    if (client.json)
-        printf("{\"job\":\"%s\",\"url\":\"%s\"}\n", o.key.text, page);
-    else if (diagnosis_trouble())
-        printf("The job was created, but: %s\njob url=%s\n", one_line(str_c(diagnosis_trouble())), page);
-    else
-        printf("Job create succeeded: job url=%s\n", page);
-}
-
 static enum status run(void)
 {
     struct job job;
@@ -68,12 +50,19 @@ static enum status run(void)
     if (option_positive(metadata_value(job.update_metadata, job.n_update_metadata, STR(OPTION_SURGE))))
         warn("'job create' does not send update.surge, so drains will not use it. 'aurora job run' does.");
     if (o.dry_run) return print_plan(c, &job);
-    st = create(c, &job);
+    st = rpc_do(c, API_METHOD_CREATE_JOB, &(struct api_create_job_args){ job.description }, RPC_ONCE);
+    if (st == STATUS_REFUSED) return STATUS_FAILED; /* as Aurora's client, for all that the scheduler refuses here */
     if (!st) st = tasks_wait_until(c, &o.key, o.wait_until);
     if (st) return st;
-    const char *page = cluster_page(c, o.key.job.role.p, o.key.job.environment.p, o.key.job.name.p);
-    print_result(page ? page : "");
-    if (o.open_browser && page) open_browser(page);
+
+    const char *page = job_page(c, &o.key.job);
+    if (client.json)
+        printf("{\"job\":\"%s\",\"url\":\"%s\"}\n", o.key.text, page);
+    else if (diagnosis_trouble())
+        printf("The job was created, but: %s\njob url=%s\n", one_line(str_c(diagnosis_trouble())), page);
+    else
+        printf("Job create succeeded: job url=%s\n", page);
+    if (o.open_browser && *page) open_browser(page);
     return STATUS_OK;
 }
 

@@ -119,11 +119,11 @@ static enum status publish(struct watcher *w, const struct api_job_endpoints_res
 }
 
 /* STATUS_NETWORK, without a message: the response has no list. */
-static enum status publish_response(struct watcher *w, struct buf *body)
+static enum status publish_response(struct watcher *w, struct str body)
 {
     struct arena a = { 0 };
     struct api_response r = { 0 };
-    int err = json_read(buf_cstr(body), body->len, &api_response_desc, &r, &a, 0, NULL);
+    int err = json_read(body.p, body.n, &api_response_desc, &r, &a, 0, NULL);
     bool has_list = !err && r.response_code == API_RESPONSE_CODE_OK && r.result && r.result->job_endpoints_result;
     enum status st = has_list ? publish(w, r.result->job_endpoints_result) : STATUS_NETWORK;
     arena_release(&a);
@@ -132,14 +132,12 @@ static enum status publish_response(struct watcher *w, struct buf *body)
 
 static enum status publish_once(struct watcher *w)
 {
-    struct buf body = { 0 };
-    long http = 0;
+    struct rpc_page page = { 0 };
     enum status st = rpc_wait_ready(w->cluster);
-    if (!st) st = rpc_get(w->cluster, w->read_path, &body, &http);
-    if (!st) st = publish_response(w, &body);
-    buf_release(&body);
+    if (!st) st = rpc_get_page(w->cluster, w->read_path, &client.arena, &page);
+    if (!st) st = publish_response(w, page.body);
     if (st != STATUS_NETWORK) return st;
-    return fail(STATUS_REFUSED, "The scheduler did not return the endpoints (HTTP status %ld).", http);
+    return fail(STATUS_REFUSED, "The scheduler did not return the endpoints (HTTP status %ld).", page.status);
 }
 
 /* ---- watching ---- */
@@ -161,7 +159,7 @@ static void learn_schedulers(struct watcher *w, const struct node *others)
 
 static void try_next_scheduler(struct watcher *w)
 {
-    cluster_forget_url(w->cluster);
+    w->cluster->url = NULL;
     if (w->next_other >= w->n_others) {
         w->next_other = 0;
         return;
@@ -187,7 +185,7 @@ static bool refresh_if_due(void *arg)
     if (client_now_ms() < w->next_read_ms) return true;
     struct http_exchange x = { .cluster = w->cluster, .path = w->read_path, .timeout_ms = READ_TIMEOUT_MS };
     http_run(&x);
-    enum status st = publish_response(w, &x.answer);
+    enum status st = publish_response(w, str_c(buf_cstr(&x.answer)));
     w->next_read_ms = client_now_ms() + REFRESH_MS;
 
     bool failed = st == STATUS_NETWORK;

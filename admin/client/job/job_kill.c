@@ -95,20 +95,6 @@ static enum status kill_in_batches(struct cluster *c, const struct job_key *all)
     return failures ? fail(STATUS_FAILED, "Some instances did not terminate.") : STATUS_OK;
 }
 
-/* The instances that are active, among those that were named. */
-static struct job_key active_instances(const struct tasks *active)
-{
-    struct job_key k = o.key;
-    k.has_instances = true;
-    k.n_instances = 0;
-    k.instances = ARENA_ARRAY(&client.arena, int32_t, active->n);
-    for (uint32_t i = 0; i < active->n; i++) {
-        int32_t id = active->v[i].assigned_task->instance_id;
-        if (!k.n_instances || k.instances[k.n_instances - 1] != id) k.instances[k.n_instances++] = id;
-    }
-    return k;
-}
-
 static void warn_of_sla(const struct tasks *active)
 {
     const struct api_sla_policy *p = active->n ? active->v[0].assigned_task->task->sla_policy : NULL;
@@ -123,7 +109,7 @@ static enum status kill_selected(struct cluster *c)
     if (!st && o.strict) st = check_instances(&o.key, &active);
     if (st) return st;
     if (o.key.has_instances) warn_of_sla(&active);
-    struct job_key k = active_instances(&active);
+    struct job_key k = tasks_instances(&o.key, &active);
     if (!k.n_instances && !o.key.has_instances && !o.dry_run) { /* a job without tasks may have to end too */
         const struct api_job_status_result *status = diagnosis_fetch(c, &o.key, &client.arena);
         if (status && (status->reason_code == API_JOB_REASON_STOPPED ||

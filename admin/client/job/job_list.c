@@ -69,20 +69,6 @@ static void add_row(struct listing *l, const char *job, const struct api_job_sta
     buf_addc(&l->json, '}');
 }
 
-static enum status fetch_row(struct listing *l, const struct found_job *job)
-{
-    struct arena a = { 0 };
-    struct api_job_key key = job->key;
-    struct api_response *r;
-    enum status st = rpc_call(job->cluster, API_METHOD_GET_JOB_STATUS, &(struct api_get_job_status_args){ .job = &key },
-                              RPC_REPEAT, &a, &r);
-    if (!st && r->response_code != API_RESPONSE_CODE_INVALID_REQUEST) st = rpc_check(r); /* else it is gone */
-    const struct api_job_status_result *s = !st && r->result ? r->result->job_status_result : NULL;
-    if (s) add_row(l, job->text, s);
-    arena_release(&a);
-    return st;
-}
-
 static enum status list_with_states(const struct verb *v, bool only_cron)
 {
     struct job_list jobs = { 0 };
@@ -100,10 +86,9 @@ static enum status list_with_states(const struct verb *v, bool only_cron)
 
     for (uint32_t i = 0; !st && i < reports.jobs.n; i++) {
         const struct api_job_report *report = job_reports_at(&reports, i);
-        if (report)
-            add_row(&l, jobs.v[i].text, report->status);
-        else
-            st = fetch_row(&l, &jobs.v[i]);
+        const struct api_job_status_result *status = report ? report->status : NULL;
+        if (!report) st = job_status_find(jobs.v[i].cluster, jobs.v[i].key, &client.arena, &status);
+        if (status) add_row(&l, jobs.v[i].text, status);
     }
     job_reports_release(&reports);
 
@@ -114,7 +99,6 @@ static enum status list_with_states(const struct verb *v, bool only_cron)
     else if (!st && any)
         table_print(&l.table);
     buf_release(&l.json);
-    table_out_release(&l.table);
     return st;
 }
 

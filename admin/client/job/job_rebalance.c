@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+enum { POLL_MS = 500 };
 enum { PASSES = 5 }; /* over several jobs, since the moves of one may make room for another */
 
 static struct {
@@ -58,7 +59,7 @@ static enum status rebalance(struct outcome *job, bool *ret_has_moved)
         return rpc_try(c, API_METHOD_REBALANCE_JOB, &(struct api_rebalance_job_args){ .job = &job->key.job });
 
     struct restart_outcome outcome;
-    st = rolling_rebalance_run(c, &job->key, &outcome);
+    st = rolling_restart_run(c, &job->key, NULL, POLL_MS, &outcome);
     if (st) return st;
     if (outcome.job_has_stopped) return fail(STATUS_FAILED, "%s was stopped or killed.", job->key.text);
     if (outcome.gave_up) return fail(STATUS_FAILED, "No further instance is moved, because one has failed.");
@@ -79,10 +80,8 @@ static void write_outcome(struct buf *out, const struct outcome *job)
     json_add_string_field(out, "job", str_c(job->key.text));
     json_add_int_field(out, "moved", job->moved);
     json_begin_array_field(out, "wouldMove");
-    for (const struct api_instance_move *m = job->plan.moves; m < job->plan.moves + job->plan.n_moves; m++) {
-        if (m > job->plan.moves) buf_addc(out, ',');
-        json_write(out, &api_instance_move_desc, m, JSON_PLAIN);
-    }
+    for (uint32_t i = 0; i < job->plan.n_moves; i++)
+        add_json_field(out, NULL, &api_instance_move_desc, &job->plan.moves[i]);
     json_end_array(out);
     json_add_string_field(out, "summary", summary_of(job));
     json_end_object(out);

@@ -3,7 +3,6 @@
 #include "admin/client/job/job_restart.h"
 #include "admin/client/job/rolling_restart.h"
 #include "admin/client/job/rollout.h"
-#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/consent.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
@@ -114,8 +113,7 @@ struct watched {
 struct queue {
     struct watched *v;
     uint32_t n;
-    int failures;
-    bool gave_up, job_has_stopped;
+    struct restart_outcome *outcome;
 };
 
 /* NULL if the instance has no active task. */
@@ -131,10 +129,8 @@ static struct str exit_message(struct cluster *c, struct str task_id, struct are
 {
     struct api_task_query query = { .has_task_ids = true, .n_task_ids = 1, .task_ids = &task_id };
     struct api_get_tasks_without_configs_args args = { &query };
-    struct api_response *r;
-    if (rpc_call(c, API_METHOD_GET_TASKS_WITHOUT_CONFIGS, &args, RPC_REPEAT, a, &r) || !r->result)
-        return (struct str){ 0 };
-    const struct api_schedule_status_result *found = r->result->schedule_status_result;
+    const struct api_schedule_status_result *found =
+        rpc_peek(c, API_METHOD_GET_TASKS_WITHOUT_CONFIGS, &args, RPC_REPEAT, a).schedule_status_result;
     if (!found || !found->n_tasks) return (struct str){ 0 };
 
     const struct api_scheduled_task *t = found->tasks;
@@ -264,16 +260,17 @@ static void count_failures(struct queue *q, struct watched *batch, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
         if (batch[i].state != FAILED) continue;
-        q->failures++;
+        q->outcome->failures++;
         batch[i].failures++;
-        if (q->failures > o.max_total_failures || batch[i].failures > o.max_per_instance_failures) q->gave_up = true;
+        if (q->outcome->failures > o.max_total_failures || batch[i].failures > o.max_per_instance_failures)
+            q->outcome->gave_up = true;
     }
 }
 
 /* Restarts each instance once. */
 static enum status restart_round(struct cluster *c, struct queue *q)
 {
-    for (uint32_t at = 0; at < q->n && !q->gave_up; at += (uint32_t)o.batch_size) {
+    for (uint32_t at = 0; at < q->n && !q->outcome->gave_up; at += (uint32_t)o.batch_size) {
         uint32_t left = q->n - at, n = left < (uint32_t)o.batch_size ? left : (uint32_t)o.batch_size;
         print_restart_batch(n, left - n);
         enum status st = restart(c, q->v + at, n);
@@ -283,15 +280,19 @@ static enum status restart_round(struct cluster *c, struct queue *q)
     return STATUS_OK;
 }
 
-static enum status pace_restart(struct cluster *c, struct queue *q)
+static enum status pace_restart(struct cluster *c, const struct job_key *chosen, struct restart_outcome *outcome)
 {
-    while (q->n && !q->gave_up) {
-        enum status st = restart_round(c, q);
+    struct queue q = { ARENA_ARRAY(&client.arena, struct watched, chosen->n_instances), chosen->n_instances, outcome };
+    for (uint32_t i = 0; i < q.n; i++) q.v[i].id = chosen->instances[i];
+
+    while (q.n && !outcome->gave_up) {
+        enum status st = restart_round(c, &q);
         if (st) return st;
+
         uint32_t failed = 0;
-        for (uint32_t i = 0; i < q->n; i++)
-            if (q->v[i].state == FAILED) q->v[failed++] = q->v[i];
-        q->n = failed;
+        for (uint32_t i = 0; i < q.n; i++)
+            if (q.v[i].state == FAILED) q.v[failed++] = q.v[i];
+        q.n = failed;
     }
     return STATUS_OK;
 }
@@ -331,7 +332,7 @@ static void adopt_watch_of_job(struct cluster *c, uint32_t n_instances)
 static struct api_restart_settings chosen_settings(void)
 {
     struct api_restart_settings settings = { 0 };
-    if (goes_ahead_if_blocked()) THRIFT_SET(&settings, even_if_blocked, true);
+    if (client.even_if_blocked) THRIFT_SET(&settings, even_if_blocked, true);
     if (o.has_batch_size) THRIFT_SET(&settings, batch_size, o.batch_size);
     THRIFT_SET(&settings, watch_ms, client_real_time((int64_t)not_negative(o.watch_secs) * 1000));
     THRIFT_SET(&settings, max_failures, o.max_total_failures);
@@ -339,38 +340,16 @@ static struct api_restart_settings chosen_settings(void)
     return settings;
 }
 
-static enum status restart_all(struct cluster *c, struct queue *q)
+static enum status restart_all(struct cluster *c, const struct job_key *chosen, struct restart_outcome *ret)
 {
-    if (!o.has_watch) adopt_watch_of_job(c, q->n);
+    if (!o.has_watch) adopt_watch_of_job(c, chosen->n_instances);
     struct api_restart_settings settings = chosen_settings();
-    struct restart_outcome outcome;
-    enum status st = rolling_restart_run(c, &o.key, &settings, (int64_t)o.interval_secs * 1000, &outcome);
-    if (!st && outcome.is_unsupported) return pace_restart(c, q);
-    q->failures = outcome.failures;
-    q->gave_up = outcome.gave_up;
-    q->job_has_stopped = outcome.job_has_stopped;
-    return st;
+    enum status st = rolling_restart_run(c, &o.key, &settings, (int64_t)o.interval_secs * 1000, ret);
+    return !st && ret->is_unsupported ? pace_restart(c, chosen, ret) : st;
 }
 
-/* Those that were named, also if they do not exist: the scheduler refuses them. */
-static struct queue instances_to_restart(const struct tasks *active)
+static enum status print_plan(struct cluster *c, struct job_key k)
 {
-    struct queue q = { 0 };
-    uint32_t n = o.key.has_instances ? o.key.n_instances : active->n;
-    q.v = ARENA_ARRAY(&client.arena, struct watched, n);
-    for (uint32_t i = 0; i < n; i++) {
-        int32_t id = o.key.has_instances ? o.key.instances[i] : active->v[i].assigned_task->instance_id;
-        if (!q.n || q.v[q.n - 1].id != id) q.v[q.n++].id = id;
-    }
-    return q;
-}
-
-static enum status print_plan(struct cluster *c, const struct queue *q)
-{
-    struct job_key k = o.key;
-    k.n_instances = q->n;
-    k.instances = ARENA_ARRAY(&client.arena, int32_t, q->n);
-    for (uint32_t i = 0; i < q->n; i++) k.instances[i] = q->v[i].id;
     struct api_restart_shards_args args = {
         .job = &k.job, .has_shard_ids = true, .n_shard_ids = k.n_instances, .shard_ids = k.instances
     };
@@ -399,13 +378,11 @@ static enum status select_outdated(struct cluster *c)
     if ((int32_t)status.n_instances < status.active)
         warn("only the first %u instances are examined; name the others after the key", status.n_instances);
 
-    o.key.has_instances = true;
-    o.key.n_instances = 0;
-    o.key.instances = ARENA_ARRAY(&client.arena, int32_t, status.n_instances);
+    key_clear_instances(&o.key);
     for (uint32_t i = 0; i < status.n_instances; i++) {
         const struct api_instance_status *instance = &status.instances[i];
         if (instance->n_older_secrets && !instance->extra && instance->status != API_SCHEDULE_STATUS_KILLING)
-            o.key.instances[o.key.n_instances++] = instance->instance_id;
+            key_add_instance(&o.key, instance->instance_id);
     }
     return STATUS_OK;
 }
@@ -420,10 +397,9 @@ static bool is_used_by_job(const struct api_secret_summary *secret)
 /* Names each new value of a role's secret that the job does not get. A login that may not list those gets no hint. */
 static void warn_of_hidden_secrets(struct cluster *c)
 {
-    struct api_response *r;
     struct api_list_secrets_args args = { .role = o.key.job.role };
-    if (rpc_call(c, API_METHOD_LIST_SECRETS, &args, RPC_IF_KNOWN, &client.arena, &r)) return;
-    const struct api_secrets_result *all = r->result ? r->result->secrets_result : NULL;
+    const struct api_secrets_result *all =
+        rpc_peek(c, API_METHOD_LIST_SECRETS, &args, RPC_IF_KNOWN, &client.arena).secrets_result;
 
     /* The role's secret precedes those of its environments. */
     const struct api_secret_summary *of_role = NULL;
@@ -464,26 +440,28 @@ static enum status restart_job(void)
     if (!st) st = tasks_of_job(c, &o.key, true, false, &client.arena, &active);
     if (!st && o.strict) st = check_instances(&o.key, &active);
     if (st) return st;
-    struct queue q = instances_to_restart(&active);
-    if (!q.n) warn("%s has no active instances.", o.key.text);
+    /* Those that were named, also if they do not exist: the scheduler refuses them. */
+    struct job_key chosen = o.key.has_instances ? o.key : tasks_instances(&o.key, &active);
+    struct restart_outcome result = { 0 };
+    if (!chosen.n_instances) warn("%s has no active instances.", o.key.text);
     if (!active.n) warn_if_job_is_unknown(c, &o.key.job);
-    if (o.dry_run && q.n) return print_plan(c, &q);
-    if (q.n) st = restart_all(c, &q);
+    if (o.dry_run && chosen.n_instances) return print_plan(c, chosen);
+    if (chosen.n_instances) st = restart_all(c, &chosen, &result);
     if (st) return st;
-    if (q.job_has_stopped) warn("The job was stopped or killed. The remaining instances were not restarted.");
+    if (result.job_has_stopped) warn("The job was stopped or killed. The remaining instances were not restarted.");
     if (client.json)
-        printf("{\"job\":\"%s\",\"failures\":%d}\n", o.key.text, q.failures);
-    else if (!q.gave_up && q.failures)
-        printf("Job %s was restarted, but %s failed\n", o.key.text, plural((uint64_t)q.failures, "instance"));
-    else if (!q.gave_up && !active.n)
+        printf("{\"job\":\"%s\",\"failures\":%d}\n", o.key.text, result.failures);
+    else if (!result.gave_up && result.failures)
+        printf("Job %s was restarted, but %s failed\n", o.key.text, plural((uint64_t)result.failures, "instance"));
+    else if (!result.gave_up && !active.n)
         printf("Nothing was restarted\n");
-    else if (!q.gave_up)
+    else if (!result.gave_up)
         printf("Job %s restarted successfully\n", o.key.text);
-    else if (!q.job_has_stopped)
+    else if (!result.job_has_stopped)
         warn("Restart failures threshold reached. The remaining instances were not restarted.");
     if (o.open_browser) open_job_page(c, &o.key.job);
 
-    has_given_up = q.gave_up && !q.job_has_stopped;
+    has_given_up = result.gave_up && !result.job_has_stopped;
     return has_given_up ? STATUS_FAILED : STATUS_OK;
 }
 

@@ -5,7 +5,7 @@
 #include "admin/client/job/last_look.h"
 #include "admin/client/job/release.h"
 #include "admin/client/jobfile/jobfile.h"
-#include "admin/client/lib/blocked.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
@@ -15,8 +15,6 @@
 #include "core/thrift/job_options.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
 
 static struct {
     struct job_key key;
@@ -37,7 +35,7 @@ static const struct option file_options[] = {
     OPTIONS_END,
 };
 
-static const struct option plan_options[] = {
+static const struct option plan_verb_options[] = {
     GROUP(file_options),
     FLAG("exit-code", 0, &o.exit_code, "exit with 1 if something would change, and with 4 if an instance would wait"),
     OPTIONS_END,
@@ -75,13 +73,10 @@ static void keep_size_of(struct set_job *j, const struct api_job_status_result *
 
 static enum status keep_size(struct set_job *j)
 {
-    struct api_response *r;
-    struct api_get_job_status_args args = { .job = &j->key.job };
-    enum status st = rpc_call(j->cluster, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, &client.arena, &r);
-    if (st || r->response_code == API_RESPONSE_CODE_INVALID_REQUEST) return st; /* the job is new */
-
-    keep_size_of(j, r->result ? r->result->job_status_result : NULL);
-    return rpc_check(r);
+    const struct api_job_status_result *status;
+    enum status st = job_status_find(j->cluster, j->key.job, &client.arena, &status);
+    keep_size_of(j, status);
+    return st;
 }
 
 static void warn_of_new_size(const struct set_job *j, const struct api_job_status_result *status)
@@ -122,7 +117,7 @@ static void complete_release(const struct job_set *set)
     THRIFT_SET(r, adopt, o.adopt);
     if (o.force) THRIFT_SET(r, force, true);
     THRIFT_SET(r, keep_instances, o.keep_instances);
-    THRIFT_SET(r, full_watch, rollout_has_full_watch());
+    THRIFT_SET(r, full_watch, client.full_watch);
     THRIFT_SET(r, jobs, ARENA_ARRAY(&client.arena, struct api_deploy_request, set->n));
     for (; r->n_jobs < set->n; r->n_jobs++) {
         struct api_deploy_request *job = &r->jobs[r->n_jobs];
@@ -130,7 +125,7 @@ static void complete_release(const struct job_set *set)
         job->description = thrift_clone(&api_job_configuration_desc, job->description, &client.arena);
         job->message = (struct str){ 0 };
         job->follows_update = false;
-        THRIFT_SET(job, even_if_blocked, goes_ahead_if_blocked());
+        THRIFT_SET(job, even_if_blocked, client.even_if_blocked);
     }
 }
 
@@ -167,12 +162,7 @@ static const char *capacity_text(const struct api_placement_plan *place)
 
 static void print_amount(const char *label, const struct api_resource_aggregate *amount)
 {
-    struct api_resource sum = { 0 };
-    for (uint32_t i = 0; amount && i < amount->n_resources; i++) {
-        sum.num_cpus += amount->resources[i].num_cpus;
-        sum.ram_mb += amount->resources[i].ram_mb;
-        sum.disk_mb += amount->resources[i].disk_mb;
-    }
+    struct api_resource sum = resources_sum(amount);
     printf("%s: %g CPU, %s RAM, %s disk\n", label, sum.num_cpus, size_text(sum.ram_mb), size_text(sum.disk_mb));
 }
 
@@ -240,16 +230,15 @@ static void print_plan(const struct set_job *j)
     print_amount("  used afterwards", p->quota->after);
 }
 
-static void print_plans_as_json(const struct job_set *set)
+static enum status print_plans_as_json(const struct job_set *set)
 {
+    if (set->n == 1) return print_json(&api_plan_job_result_desc, set->v->plan);
+
     struct buf out = { 0 };
-    if (set->n > 1) buf_addc(&out, '[');
-    for (uint32_t i = 0; i < set->n; i++) {
-        if (i) buf_addc(&out, ',');
-        json_write(&out, &api_plan_job_result_desc, set->v[i].plan, JSON_PLAIN);
-    }
-    if (set->n > 1) buf_addc(&out, ']');
-    print_buf(&out);
+    buf_addc(&out, '[');
+    for (uint32_t i = 0; i < set->n; i++) add_json_field(&out, NULL, &api_plan_job_result_desc, set->v[i].plan);
+    buf_addc(&out, ']');
+    return print_buf(&out);
 }
 
 static void print_plans(const struct job_set *set)
@@ -339,7 +328,7 @@ const struct verb job_plan = {
     .summary = "Show the diff, placement and quota of a job file",
     .description = "Nothing changes. The exit status is 10 if the scheduler would reject a job. If the file has "
                    "several jobs, each plan assumes that the earlier jobs have been deployed.",
-    .options = plan_options,
+    .options = plan_verb_options,
     .run = plan,
 };
 
@@ -349,7 +338,7 @@ static enum status deploy(struct set_job *j, struct deployed_job *ret)
 {
     struct api_response *r;
     struct api_apply_job_args args = { &j->request };
-    if (goes_ahead_if_blocked()) THRIFT_SET(&j->request, even_if_blocked, true);
+    if (client.even_if_blocked) THRIFT_SET(&j->request, even_if_blocked, true);
 
     /* The job may have been scaled while those before it were deployed. */
     enum status st = o.keep_instances ? keep_size(j) : STATUS_OK;
@@ -358,8 +347,7 @@ static enum status deploy(struct set_job *j, struct deployed_job *ret)
 
     /* Without a change to follow, a remark of the scheduler may be all that has happened. */
     const struct api_apply_job_result *applied = r->result->apply_job_result;
-    if (applied && applied->action == API_DEPLOY_ACTION_NONE && r->n_details)
-        say("%s", rpc_messages(r, &client.arena).p);
+    if (applied && applied->action == API_DEPLOY_ACTION_NONE) rpc_say_messages(r);
 
     struct str deadline = metadata_value(j->request.metadata, j->request.n_metadata, STR(OPTION_PROGRESS_DEADLINE));
     ret->rollout =
@@ -380,7 +368,6 @@ static enum status deploy_alone(struct set_job *j)
     enum status st = deploy(j, &deployed);
     if (!st) st = last_look(&deployed, 1, true);
     if (deployed.result.json.len) print_buf(&deployed.result.json);
-    buf_release(&deployed.result.json);
     return st;
 }
 
@@ -393,7 +380,7 @@ static enum fate fate_of(enum status st, const struct rollout_result *result)
     if (st == STATUS_FAILED) return FAILED;
     if (st) return UNKNOWN;
     if (result->awaits_promotion) return AWAITING_PROMOTION;
-    return rollout_waits() ? DEPLOYED : SUBMITTED;
+    return client.detaches ? SUBMITTED : DEPLOYED;
 }
 
 static void print_summary(const struct job_set *set, const enum fate *fates, enum status st)
@@ -415,27 +402,19 @@ static void print_summary(const struct job_set *set, const enum fate *fates, enu
     buf_release(&summary);
 }
 
-/* Adds a JSON element for a job that has no outcome of a rollout. */
-static void add_undeployed(struct buf *json, const struct set_job *j, bool failed, const char *message)
-{
-    json_begin_object_element(json);
-    json_add_string_field(json, "job", str_c(j->key.text));
-    json_add_string_field(json, "message", str_c(message));
-    json_add_raw_field(json, "action", "null");
-    json_add_bool_field(json, "failed", failed);
-    json_end_object(json);
-}
-
 static void add_outcome(struct buf *json, const struct set_job *j, enum fate fate, const struct buf *of_rollout)
 {
-    if (of_rollout->len) {
-        json_add_separator(json);
-        buf_add(json, of_rollout->data, of_rollout->len);
-    } else if (fate == NOT_DEPLOYED) {
-        add_undeployed(json, j, false, "Not deployed.");
-    } else {
-        add_undeployed(json, j, true, fate == REJECTED ? "Rejected." : "The outcome is unknown.");
-    }
+    json_add_separator(json);
+    buf_add(json, of_rollout->data, of_rollout->len);
+    if (of_rollout->len) return;
+
+    const char *message = fate == REJECTED ? "Rejected." : "The outcome is unknown.";
+    json_begin_object(json);
+    json_add_string_field(json, "job", str_c(j->key.text));
+    json_add_string_field(json, "message", str_c(fate == NOT_DEPLOYED ? "Not deployed." : message));
+    json_add_raw_field(json, "action", "null");
+    json_add_bool_field(json, "failed", fate != NOT_DEPLOYED);
+    json_end_object(json);
 }
 
 /* A later job may depend on an earlier one, so none begins until those before it are complete. */
@@ -479,13 +458,6 @@ static void warn_of_shortages(const struct job_set *set)
     }
 }
 
-static struct str new_call_id(void)
-{
-    unsigned long long id;
-    if (getentropy(&id, sizeof(id)) != 0) abort();
-    return arena_strf(&client.arena, "%016llx", id);
-}
-
 /* The call may be retried, because an equal request finds the release that it has made. A forced one has an id, so that
  * it does not find that of another pipeline. */
 static enum status run_release(struct job_set *set)
@@ -497,7 +469,7 @@ static enum status run_release(struct job_set *set)
 
     const struct api_release_result *started;
     struct api_start_release_args args = { set->release };
-    if (o.force) set->release->call_id = new_call_id();
+    if (o.force) set->release->call_id = client_random_id();
     st = release_call(set->v->cluster, API_METHOD_START_RELEASE, &args, RPC_REPEAT, &started);
     if (st == STATUS_REFUSED) return fail(st, "No job was deployed.");
     return st ? st : release_follow(set->v->cluster, started, GOAL_SUCCESS);
@@ -511,7 +483,7 @@ static enum status run(void)
     if (set.release) return run_release(&set);
     if (set.n == 1) return deploy_alone(set.v);
 
-    st = job_set_plan(&set, rollout_waits());
+    st = job_set_plan(&set, !client.detaches);
     if (!st) st = job_set_report_rejections(&set);
     if (st) return fail(st, "No job was deployed.");
     warn_of_shortages(&set);

@@ -48,8 +48,7 @@ static enum status run_inspect(void)
     if (st) return st;
     jobfile_warn_of_rejections(o.file, &job); /* no errors: released clients exit with status 0 */
     jobspec_write(&out, job.description, o.raw || client.json ? JOBSPEC_LONG : jobspec_best_format(job.description));
-    print_buf(&out);
-    return STATUS_OK;
+    return print_buf(&out);
 }
 
 static enum status inspect_each(void)
@@ -82,8 +81,7 @@ static enum status check_not_filtered(struct cluster *c, const struct api_job_co
     const struct api_executor_config *executor = job->task_config->executor_config;
     if (!executor || executor->data.str.p) return STATUS_OK;
     struct api_export_job_args args = { .job = job->key };
-    struct api_response *r;
-    return rpc_ask(c, API_METHOD_EXPORT_JOB, &args, RPC_REPEAT, &client.arena, &r);
+    return rpc_do(c, API_METHOD_EXPORT_JOB, &args, RPC_REPEAT);
 }
 
 /* Fills in the update settings that the job was deployed with, and the job unless an instance is named. A scheduler
@@ -94,7 +92,7 @@ static enum status export_version(struct cluster *c, struct jobspec *ret)
     struct api_response *r;
     if (o.key.n_instances) rpc_skip_warnings(); /* they are about the whole job */
     enum status st = rpc_call(c, API_METHOD_EXPORT_JOB_VERSION, &args, RPC_IF_KNOWN, &client.arena, &r);
-    const struct api_export_job_result *exported = !st && r->result ? r->result->export_job_result : NULL;
+    const struct api_export_job_result *exported = st ? NULL : r->result->export_job_result;
     if (!exported) return st;
 
     struct jobspec_report report = { .arena = &client.arena };
@@ -150,8 +148,7 @@ static enum status run_export(void)
     if (!st) st = check_not_filtered(c, spec.job);
     if (st) return st;
     write_export(&out, &spec);
-    print_buf(&out);
-    return STATUS_OK;
+    return print_buf(&out);
 }
 
 static enum status export_each(void)

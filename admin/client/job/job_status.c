@@ -22,10 +22,7 @@ static bool accepts_no_tasks;
 static bool parse_jobs_or_instances(const char *text, void *to, struct buf *why)
 {
     struct job_key key = { 0 };
-    struct buf ignored = { 0 };
-    bool names_instances = parse_instances_key(text, &key, &ignored) && key.has_instances;
-    buf_release(&ignored);
-    if (!names_instances) return parse_pattern_or_file(text, to, why);
+    if (!is_instances_key(text, &key) || !key.has_instances) return parse_pattern_or_file(text, to, why);
 
     selection = key;
     *(struct job_pattern *)to =
@@ -77,11 +74,8 @@ static const struct option options[] = {
 static void add_tasks(struct buf *out, const struct tasks *l, bool active)
 {
     json_begin_array_field(out, active ? "active" : "inactive");
-    for (uint32_t i = 0; i < l->n; i++) {
-        if (status_is_active(l->v[i].status) != active) continue;
-        json_add_separator(out);
-        json_write(out, &api_scheduled_task_desc, &l->v[i], JSON_PLAIN);
-    }
+    for (uint32_t i = 0; i < l->n; i++)
+        if (status_is_active(l->v[i].status) == active) add_json_field(out, NULL, &api_scheduled_task_desc, &l->v[i]);
     json_end_array(out);
 }
 
@@ -113,10 +107,8 @@ static reasons find_reasons(const struct found_job *job, const struct tasks *l, 
     struct api_job_key key = job->key;
     struct api_task_query q = { .has_job_keys = true, .n_job_keys = 1, .job_keys = &key };
     struct api_get_pending_reason_args args = { &q };
-    struct api_response *r;
-    if (!any || rpc_call(job->cluster, API_METHOD_GET_PENDING_REASON, &args, RPC_REPEAT, a, &r) || !r->result)
-        return NULL;
-    return r->result->get_pending_reason_result;
+    if (!any) return NULL;
+    return rpc_peek(job->cluster, API_METHOD_GET_PENDING_REASON, &args, RPC_REPEAT, a).get_pending_reason_result;
 }
 
 /* People get "Killed by a user" for Aurora's "Killed by UNSECURE". */
@@ -166,10 +158,7 @@ static void print_some(const struct tasks *l, bool active, uint32_t n_omitted, r
     n += n_omitted;
     printf("%s tasks (%u):%s\n", active ? "Active" : "Inactive", n,
            !active && n > LIMIT_LATEST_ENDED_TASKS ? " the newest; --json has all" : "");
-    if (n)
-        table_print(&t);
-    else
-        table_out_release(&t);
+    if (n) table_print(&t);
 }
 
 static void add_instance_row(struct table_out *table, const struct api_instance_status *i, struct arena *a)
@@ -179,17 +168,14 @@ static void add_instance_row(struct table_out *table, const struct api_instance_
         buf_addf(&ports, "%s%s:%d", k ? "," : "", i->ports_keys[k].p, i->ports[k]);
     const char *health = i->healthy ? "healthy" : "unhealthy";
     table_row(table, arena_strf(a, "%d%s", i->instance_id, i->extra ? " (extra)" : "").p,
-              i->has_version ? arena_strf(a, "%d", i->version).p : "-", i->has_healthy ? health : "-",
-              arena_strf(a, "%d", i->restarts).p, ports.len ? buf_cstr(&ports) : "-",
-              i->last_exit ? message_text(i->last_exit->message) : "-", NULL);
+              count_text(i->has_version, i->version), i->has_healthy ? health : "-", arena_strf(a, "%d", i->restarts).p,
+              ports.len ? buf_cstr(&ports) : "-", i->last_exit ? message_text(i->last_exit->message) : "-", NULL);
     buf_release(&ports);
 }
 
 static bool has_older_secret(const struct api_instance_status *i, struct str name)
 {
-    for (uint32_t k = 0; k < i->n_older_secrets; k++)
-        if (str_eq(i->older_secrets[k], name)) return true;
-    return false;
+    return names_have(i->older_secrets, i->n_older_secrets, name);
 }
 
 /* Adds nothing unless `first` is the first of these instances, so that each secret gets one line. */
@@ -199,16 +185,14 @@ static void add_older_secret(struct buf *out, const struct api_job_status_result
     for (uint32_t i = first; i > 0; i--)
         if (has_older_secret(&status->instances[i - 1], name)) return;
 
-    int32_t *ids = ARENA_ARRAY(a, int32_t, status->n_instances);
-    uint32_t n = 0;
-    for (const struct api_instance_status *i = status->instances + first; i < status->instances + status->n_instances;
-         i++)
-        if (has_older_secret(i, name) && (!n || ids[n - 1] != i->instance_id)) ids[n++] = i->instance_id;
-
+    struct job_key k = { 0 };
+    for (uint32_t i = first; i < status->n_instances; i++)
+        if (has_older_secret(&status->instances[i], name)) key_add_instance(&k, status->instances[i].instance_id);
+    bool is_one = k.n_instances == 1;
     diagnosis_add_line(out, "Secret: ",
                        arena_strf(a, "%s %s %s an older value of %s. 'aurora job restart' applies the new one.",
-                                  n == 1 ? "Instance" : "Instances", instances_text(ids, n), n == 1 ? "has" : "have",
-                                  name.p));
+                                  is_one ? "Instance" : "Instances", instances_text(k.instances, k.n_instances),
+                                  is_one ? "has" : "have", name.p));
 }
 
 static void print_verdict(struct cluster *c, const struct api_job_status_result *status)
@@ -276,7 +260,7 @@ static const char *pattern_text(void)
 }
 
 /* Both arguments are NULL if the job is unknown. */
-static void print_no_match_as_json(struct cluster *c, const struct api_job_status_result *status)
+static enum status print_no_match_as_json(struct cluster *c, const struct api_job_status_result *status)
 {
     struct buf out = { 0 };
     json_begin_object(&out);
@@ -284,7 +268,7 @@ static void print_no_match_as_json(struct cluster *c, const struct api_job_statu
     json_add_string_field(&out, "error", STR("No matching jobs found"));
     diagnosis_add_json(&out, c, status, NULL);
     json_end_object(&out);
-    print_buf(&out);
+    return print_buf(&out);
 }
 
 /* Prints the jobs that have the last word of the pattern as their name, as if role or environment were missing or
@@ -304,31 +288,25 @@ static void suggest_jobs(void)
 
 static enum status nothing_found(void)
 {
-    if (!client.json && selection.has_instances)
+    if (client.json) return print_no_match_as_json(NULL, NULL);
+    if (selection.has_instances)
         return fail(STATUS_PARAMETER, "%s has no instance %s.", pattern_text(),
                     instances_text(selection.instances, selection.n_instances));
-    if (!client.json) {
-        enum status st = fail(STATUS_PARAMETER, "Found no jobs matching %s", pattern_text());
-        suggest_jobs();
-        return st;
-    }
-    print_no_match_as_json(NULL, NULL);
-    return STATUS_OK;
+    say("Found no jobs matching %s", pattern_text());
+    suggest_jobs();
+    return STATUS_PARAMETER;
 }
 
 /* The job has not run yet, or its tasks have been pruned. Its state is shown, but the exit status and the JSON error
  * stay those of Aurora. */
 static enum status only_runs_found(struct cluster *c, const struct api_job_status_result *status)
 {
-    if (!client.json) {
-        print_verdict(c, status);
-        print_details(status, &client.arena);
-        print_cause(c, status);
-        return fail(STATUS_PARAMETER, "Found no tasks of %s\nThe job exists; with --allow-no-tasks this is no error.",
-                    pattern_text());
-    }
-    print_no_match_as_json(c, status);
-    return STATUS_OK;
+    if (client.json) return print_no_match_as_json(c, status);
+    print_verdict(c, status);
+    print_details(status, &client.arena);
+    print_cause(c, status);
+    return fail(STATUS_PARAMETER, "Found no tasks of %s\nThe job exists; with --allow-no-tasks this is no error.",
+                pattern_text());
 }
 
 /* Whether the argument is the whole key of an application. Every user may list those. */

@@ -52,16 +52,6 @@ static const struct option options[] = {
 
 /* ---- cells ---- */
 
-static const char *figure_text(bool is_known, double value, int decimals, const char *unit)
-{
-    return is_known ? arena_strf(&client.arena, "%.*f%s", decimals, value, unit).p : "-";
-}
-
-static const char *count_text(bool is_known, int64_t n)
-{
-    return figure_text(is_known, (double)n, 0, "");
-}
-
 static const char *minute_text(int64_t ms)
 {
     return arena_strf(&client.arena, "%.16s", time_text(ms)).p;
@@ -200,7 +190,7 @@ static struct api_job_key literal_parts(void)
 /* Without an application, the pattern selects. */
 static bool is_selected(const struct api_application *app, const struct api_job_key *job)
 {
-    return app ? application_has_job(app, job->name) : job_pattern_fits(&pattern, job);
+    return app ? names_have(app->job_names, app->n_job_names, job->name) : job_pattern_fits(&pattern, job);
 }
 
 static enum status fetch(struct cluster *c, const struct api_application *app, struct api_job_usage_history_result *h)
@@ -247,10 +237,7 @@ static enum status run(void)
         if (st) return st;
     }
     if (!h->n_jobs && args.job->name.p) warn_if_job_is_unknown(c, args.job);
-    if (client.json) {
-        print_json(&api_job_usage_history_result_desc, h);
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_job_usage_history_result_desc, h);
 
     if (h->n_rows)
         print_intervals(h);

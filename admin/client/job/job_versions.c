@@ -2,7 +2,6 @@
 #include "admin/client/job/file_history.h"
 #include "admin/client/job/release.h"
 #include "admin/client/job/rollout.h"
-#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/consent.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/update/updates.h"
@@ -39,21 +38,15 @@ static void print_version(const struct api_job_version *v, bool is_current)
 static enum status history(void)
 {
     struct cluster *c;
-    struct api_response *r = NULL;
+    struct api_job_history_result h;
     struct api_get_job_history_args args = { &o.key.job };
     enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = rpc_ask(c, API_METHOD_GET_JOB_HISTORY, &args, RPC_REPEAT, &client.arena, &r);
-    if (st == STATUS_REFUSED && r && r->response_code == API_RESPONSE_CODE_INVALID_REQUEST) return STATUS_PARAMETER;
+    if (!st) st = rpc_fetch_existing(c, API_METHOD_GET_JOB_HISTORY, &args, &api_job_history_result_desc, &h);
     if (st) return st;
-    const struct api_job_history_result *h = r->result->job_history_result;
-    if (!h) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
 
-    if (client.json) {
-        print_json(&api_job_history_result_desc, h);
-        return STATUS_OK;
-    }
-    if (!h->n_versions) printf("The history of %s begins with its next deployment.\n", o.key.text);
-    for (uint32_t i = 0; i < h->n_versions; i++) print_version(&h->versions[i], h->versions[i].number == h->current);
+    if (client.json) return print_json(&api_job_history_result_desc, &h);
+    if (!h.n_versions) printf("The history of %s begins with its next deployment.\n", o.key.text);
+    for (uint32_t i = 0; i < h.n_versions; i++) print_version(&h.versions[i], h.versions[i].number == h.current);
     return STATUS_OK;
 }
 
@@ -84,7 +77,7 @@ static enum status revert(void)
     struct api_revert_job_args args = {
         .job = &o.key.job, .has_version = o.version > 0, .version = o.version, .message = str_c(o.message)
     };
-    if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
+    if (client.even_if_blocked) THRIFT_SET(&args, even_if_blocked, true);
     return rollout_call(&(struct rollout){ .key = &o.key }, API_METHOD_REVERT_JOB, &args);
 }
 
@@ -132,7 +125,7 @@ static enum status scale(void)
     enum status st = only_key_of_file(job_is_lasting, &o.key);
     if (st) return st;
     struct api_scale_job_args args = { &o.key.job, true, o.instances };
-    if (only_plans()) {
+    if (client.dry_run) {
         struct cluster *c;
         st = cluster_find(o.key.cluster, &c);
         return st ? st : plan_show(c, API_METHOD_SCALE_JOB, &args);

@@ -30,7 +30,7 @@ enum status outcome_ask(struct cluster *c, struct outcome_question q, struct are
     enum status st = rpc_ask(c, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, a, &r);
     if (st) return st;
     struct api_job_status_result *s = r->result->job_status_result;
-    if (!s) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    if (!s) return fail_without_result();
 
     if (!s->has_outcome) {
         s->outcome = outcome_of_old_leader(s, q.most_watch_ms);

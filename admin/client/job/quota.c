@@ -2,6 +2,7 @@
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/rpc.h"
+#include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
 
 static struct role_key role;
@@ -13,16 +14,9 @@ static const struct option options[] = {
 
 static void add_row(struct table_out *t, const char *what, const struct api_resource_aggregate *a)
 {
-    double cpus = 0, gpus = 0;
-    int64_t ram = 0, disk = 0;
-    for (uint32_t i = 0; a && i < a->n_resources; i++) {
-        cpus += a->resources[i].num_cpus;
-        ram += a->resources[i].ram_mb;
-        disk += a->resources[i].disk_mb;
-        gpus += (double)a->resources[i].num_gpus;
-    }
-    table_row(t, what, arena_strf(&client.arena, "%.10g", cpus).p, size_text(ram), size_text(disk),
-              arena_strf(&client.arena, "%.10g", gpus).p, NULL);
+    struct api_resource sum = resources_sum(a);
+    table_row(t, what, arena_strf(&client.arena, "%.10g", sum.num_cpus).p, size_text(sum.ram_mb),
+              size_text(sum.disk_mb), arena_strf(&client.arena, "%.10g", (double)sum.num_gpus).p, NULL);
 }
 
 static enum status run(void)
@@ -35,10 +29,7 @@ static enum status run(void)
     if (st) return st;
     static const struct api_get_quota_result none;
     const struct api_get_quota_result *q = r->result->get_quota_result ? r->result->get_quota_result : &none;
-    if (client.json) {
-        print_json(&api_get_quota_result_desc, q);
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_get_quota_result_desc, q);
     struct table_out t = { 0 };
     table_row(&t, "", "CPU", "RAM", "DISK", "GPU", NULL);
     add_row(&t, "quota", q->quota);

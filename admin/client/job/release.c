@@ -2,7 +2,6 @@
 
 #include "admin/client/job/outcome.h"
 #include "admin/client/job/rollout.h"
-#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/consent.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
@@ -11,7 +10,6 @@
 #include "core/base/limits.h"
 #include "core/thrift/job_key.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 enum {
@@ -33,8 +31,8 @@ struct follower {
 const char *enum_words(const struct tenum *e, int32_t value)
 {
     const char *name = tenum_name(e, value);
-    char *words = (char *)arena_str(&client.arena, str_c(name ? name : "unknown")).p;
-    for (char *p = words; *p; p++) *p = (char)(*p == '_' ? ' ' : tolower((unsigned char)*p));
+    char *words = (char *)lower_case(str_c(name ? name : "unknown")).p;
+    for (char *p = words; (p = strchr(p, '_'));) *p = ' ';
     return words;
 }
 
@@ -104,12 +102,6 @@ static void show_jobs(struct follower *f, const struct api_release *r)
         printf("\n");
     }
     (void)fflush(stdout);
-}
-
-static void say_lines(struct buf *lines)
-{
-    if (lines->len) say("%.*s", (int)lines->len - 1, buf_cstr(lines));
-    buf_release(lines);
 }
 
 /* The cause is shown as soon as it is known, since the rollback may take minutes. */
@@ -228,19 +220,16 @@ static enum status show_outcome(const struct cluster *c, const struct api_releas
 static enum status take_release(const struct api_response *r, const struct api_release_result **ret)
 {
     *ret = r->result ? r->result->release_result : NULL;
-    if (*ret && (*ret)->release && (*ret)->release->application) return STATUS_OK;
-    (void)fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    return STATUS_UNKNOWN;
+    return *ret && (*ret)->release && (*ret)->release->application ? STATUS_OK : fail_without_result();
 }
 
 enum status release_call(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
                          const struct api_release_result **ret)
 {
     struct api_response *r;
-    enum status st = rpc_call(c, method, args, repeat, &client.arena, &r);
-    if (!st) st = rpc_check(r);
+    enum status st = rpc_ask(c, method, args, repeat, &client.arena, &r);
     if (st) return st;
-    if (r->n_details) say("%s", rpc_messages(r, &client.arena).p);
+    rpc_say_messages(r);
     return take_release(r, ret);
 }
 
@@ -252,8 +241,7 @@ static enum status look(struct follower *f, const struct api_release *started, s
     THRIFT_SET(&args, number, started->number);
     struct api_response *response;
     const struct api_release_result *now = NULL;
-    enum status st = rpc_call(f->cluster, API_METHOD_GET_RELEASE, &args, RPC_REPEAT, a, &response);
-    if (!st) st = rpc_check(response);
+    enum status st = rpc_ask(f->cluster, API_METHOD_GET_RELEASE, &args, RPC_REPEAT, a, &response);
     if (!st) st = take_release(response, &now);
     if (st) return st;
 
@@ -271,7 +259,7 @@ static enum status look(struct follower *f, const struct api_release *started, s
 static enum status show_unchanged(struct cluster *c, const struct api_release_result *started)
 {
     struct api_release_result result = *started;
-    for (uint32_t i = 0; rollout_waits() && i < started->n_starting_jobs && !result.n_down_jobs; i++) {
+    for (uint32_t i = 0; !client.detaches && i < started->n_starting_jobs && !result.n_down_jobs; i++) {
         struct str why;
         enum status st = outcome_await(c, &started->starting_jobs[i], &why);
         if (st) return st;
@@ -281,7 +269,7 @@ static enum status show_unchanged(struct cluster *c, const struct api_release_re
         THRIFT_SET(&result, down_jobs, &started->starting_jobs[i]);
         result.n_down_jobs = 1;
     }
-    if (rollout_waits()) {
+    if (!client.detaches) {
         result.n_starting_jobs = 0;
         result.has_starting_jobs = false;
     }
@@ -294,7 +282,7 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
     if (started->origin == API_RELEASE_ORIGIN_UNDER_WAY)
         say("Release %d is already doing this, so this command joins it.", r->number);
     if (started->origin == API_RELEASE_ORIGIN_UNCHANGED) return show_unchanged(c, started);
-    if (has_ended(r) || !rollout_waits()) return show_outcome(c, started, goal);
+    if (has_ended(r) || client.detaches) return show_outcome(c, started, goal);
     timeout_set_consequence(r->reverts_to ? "The revert continues."
                                           : "The release continues; 'aurora app abort' rolls it back.");
 
@@ -334,10 +322,7 @@ static enum status preview_revert(struct api_response *dry)
     if (st) return st;
 
     rpc_print_warnings(dry);
-    if (client.json) {
-        print_json(&api_release_result_desc, result);
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_release_result_desc, result);
     printf("Would revert to release %d.\n", result->release->reverts_to);
     plan_print_steps(dry->plan);
     if (!dry->plan) print_reverted_jobs(result->release);
@@ -350,8 +335,8 @@ enum status release_revert(const struct job_key *application, struct revert_opti
     struct api_revert_application_args args = { .application = &key, .message = str_c(options.message) };
     if (options.number) THRIFT_SET(&args, number, options.number);
     if (options.keep_data_jobs) THRIFT_SET(&args, keep_data_jobs, true);
-    if (rollout_has_full_watch()) THRIFT_SET(&args, full_watch, true);
-    if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
+    if (client.full_watch) THRIFT_SET(&args, full_watch, true);
+    if (client.even_if_blocked) THRIFT_SET(&args, even_if_blocked, true);
 
     struct cluster *c;
     struct api_response *dry = NULL;
@@ -360,7 +345,7 @@ enum status release_revert(const struct job_key *application, struct revert_opti
     if (!st) st = rpc_wait_ready(c);
     if (!st) st = rpc_dry_run(c, API_METHOD_REVERT_APPLICATION, &args, &dry);
     if (st) return st;
-    if (only_plans()) return preview_revert(dry);
+    if (client.dry_run) return preview_revert(dry);
 
     /* The answer holds for this release, even if another one succeeds meanwhile. */
     const struct api_release_result *planned = dry->result ? dry->result->release_result : NULL;

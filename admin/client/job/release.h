@@ -32,14 +32,12 @@ const char *addresses_text(const struct str *addresses, uint32_t n);
 const char *enum_words(const struct tenum *e, int32_t value);
 
 /* app.c. Returns STATUS_PARAMETER if there is no such application. */
-enum status application_fetch(const struct job_key *key, struct cluster **ret_cluster,
+enum status application_fetch(const struct job_key *key, bool with_changes, struct cluster **ret_cluster,
                               const struct api_application **ret);
 
 /* The application with this key in the list, which may be NULL; or NULL. */
 const struct api_application *application_among(const struct api_applications_result *all,
                                                 const struct api_job_key *key);
-
-bool application_has_job(const struct api_application *app, struct str name);
 
 /* Does what `aurora app status` does. */
 enum status app_show_status(const struct job_key *key);

@@ -126,7 +126,7 @@ static enum status begin(struct follower *f, struct arena *a, bool *ret_done)
     enum status st = send_call(f, a, &r);
     if (st) return st;
 
-    const struct api_job_restart *restart = r->result ? r->result->job_restart : NULL;
+    const struct api_job_restart *restart = r->result->job_restart;
     if (restart && !str_eq(restart->id, f->args.restart_id)) {
         if (!f->said_busy)
             say("Waiting for the restart that %s has begun; 'aurora job restart --abort' ends it.",
@@ -210,12 +210,6 @@ enum status rolling_restart_run(struct cluster *c, const struct job_key *key, st
     /* Scripts rely on --timeout to end the restart, as it does when the client paces it. */
     if (!abort_own_restart(&f)) timeout_set_consequence("No further instance is restarted.");
     timeout_exit();
-}
-
-enum status rolling_rebalance_run(struct cluster *c, const struct job_key *key, struct restart_outcome *ret)
-{
-    enum { POLL_MS = 500 };
-    return rolling_restart_run(c, key, NULL, POLL_MS, ret);
 }
 
 enum status rolling_restart_abort(struct cluster *c, const struct job_key *key, bool is_dry)

@@ -13,11 +13,10 @@ struct restart_outcome {
 };
 
 /* First waits for a restart that is running. SIGINT, SIGTERM and --timeout abort the restart, and end the process.
- * STATUS_REFUSED if it is rejected or aborted, or if the leader no longer knows it. */
+ * STATUS_REFUSED if it is rejected or aborted, or if the leader no longer knows it. Without settings,
+ * it is a rebalance. */
 enum status rolling_restart_run(struct cluster *c, const struct job_key *key, struct api_restart_settings *settings,
                                 int64_t poll_ms, struct restart_outcome *ret);
-/* The same for a rebalance. */
-enum status rolling_rebalance_run(struct cluster *c, const struct job_key *key, struct restart_outcome *ret);
 /* Aborts the job's restart, whoever has begun it. */
 enum status rolling_restart_abort(struct cluster *c, const struct job_key *key, bool is_dry);
 

@@ -19,8 +19,6 @@ enum {
     SHORT_WATCH_MS = 30 * 1000, /* a longer one, such as the default, is meant only for updates */
 };
 
-static bool full_watch;
-
 /* Of the rollout that is being followed. */
 static struct {
     const char *text;  /* the progress that was printed last */
@@ -36,19 +34,9 @@ const struct option rollout_options[] = {
 };
 
 const struct option full_watch_options[] = {
-    FLAG("full-watch", 0, &full_watch, "every instance must stay up for its whole update.watch"),
+    FLAG("full-watch", 0, &client.full_watch, "every instance must stay up for its whole update.watch"),
     OPTIONS_END,
 };
-
-bool rollout_waits(void)
-{
-    return !client.detaches;
-}
-
-bool rollout_has_full_watch(void)
-{
-    return full_watch;
-}
 
 void rollout_warn_of_lost_order(uint32_t n_jobs)
 {
@@ -67,7 +55,8 @@ struct outcome {
 static enum status judge_service(const struct rollout *r, struct arena *a, struct outcome *o)
 {
     if (!progress.judged_ms) progress.judged_ms = client_now_ms();
-    struct outcome_question q = { &r->key->job, client_now_ms() - progress.judged_ms, full_watch ? 0 : MAX_WATCH_MS };
+    struct outcome_question q = { &r->key->job, client_now_ms() - progress.judged_ms,
+                                  client.full_watch ? 0 : MAX_WATCH_MS };
     enum status st = outcome_ask(r->cluster, q, a, &o->status);
     if (st || o->status->outcome == API_SERVICE_OUTCOME_UNDECIDED) return st;
 
@@ -277,7 +266,7 @@ static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, bool
     enum status st = rpc_ask(r->cluster, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, a, &response);
     if (st) return st;
     o->status = response->result->job_status_result;
-    if (!o->status) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    if (!o->status) return fail_without_result();
 
     const char *goal = o->status->is_service ? "the instances to stay available" : "the run to complete";
     if (!r->applied) goal = r->stops_job ? "the job to stop" : "the job to scale";
@@ -359,7 +348,7 @@ enum status rollout_call(struct rollout *r, enum api_method method, const void *
     st = rpc_ask(r->cluster, method, args, RPC_ONCE, &client.arena, &response);
     if (st) return status_of_rejection(r->cluster, r->key, st);
 
-    if (response->n_details) say("%s", rpc_messages(response, &client.arena).p);
+    rpc_say_messages(response);
     r->applied = response->result->apply_job_result;
     return rollout_follow(r);
 }
@@ -391,8 +380,7 @@ static void print_changed_lines(const struct api_field_diff *f)
     struct buf diff = { 0 };
     line_diff(&diff, "      ", f->before, f->after);
     printf("  ~ %s:\n", one_line(f->field));
-    (void)fwrite(buf_cstr(&diff), 1, diff.len, stdout);
-    buf_release(&diff);
+    print_buf(&diff);
 }
 
 void print_field_changes(const struct api_field_diff *fields, uint32_t n)

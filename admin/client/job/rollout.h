@@ -19,11 +19,8 @@ struct rollout_result {
     int32_t most_watch_ms; /* for a later verdict */
 };
 
-/* Whether rollout_follow() waits. */
-bool rollout_waits(void);
-/* Warns if it does not, and there are several jobs. */
+/* Warns of --detach if there are several jobs. */
 void rollout_warn_of_lost_order(uint32_t n_jobs);
-bool rollout_has_full_watch(void);
 
 struct rollout {
     struct cluster *cluster;

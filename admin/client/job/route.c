@@ -26,20 +26,6 @@ static const char *access_of(const struct api_route_status *r)
     return r->needs_password ? "password" : "public";
 }
 
-struct traffic_cells {
-    const char *requests, *errors, *time;
-};
-
-static struct traffic_cells traffic_cells(const struct api_traffic_figures *f)
-{
-    struct traffic_cells cells = { "-", "-", "-" };
-    if (!f) return cells;
-    cells.requests = arena_strf(&client.arena, "%lld", (long long)f->requests).p;
-    cells.errors = arena_strf(&client.arena, "%lld", (long long)f->errors).p;
-    if (f->has_response_ms) cells.time = arena_strf(&client.arena, "%.0f ms", f->response_ms).p;
-    return cells;
-}
-
 static void print_routes(const struct api_routes_result *all)
 {
     struct table_out table = { 0 };
@@ -47,8 +33,9 @@ static void print_routes(const struct api_routes_result *all)
     for (const struct api_route_status *r = all->routes; r < all->routes + all->n_routes; r++) {
         const char *host = one_line(str_c(route_text(r->route, &client.arena)));
         const char *available = arena_strf(&client.arena, "%d/%d", r->available, r->instances).p;
-        struct traffic_cells traffic = traffic_cells(r->traffic);
-        table_row(&table, host, key_text(r->job), available, traffic.requests, traffic.errors, traffic.time,
+        struct api_traffic_figures f = r->traffic ? *r->traffic : (struct api_traffic_figures){ 0 };
+        table_row(&table, host, key_text(r->job), available, count_text(r->traffic, f.requests),
+                  count_text(r->traffic, f.errors), figure_text(f.has_response_ms, f.response_ms, 0, " ms"),
                   access_of(r), route_certificate_cell(r), note_of(r), NULL);
     }
     table_print(&table);
@@ -89,10 +76,7 @@ static enum status list(void)
     }
     all->n_routes = n;
 
-    if (client.json) {
-        print_json(&api_routes_result_desc, all);
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_routes_result_desc, all);
     if (n)
         print_routes(all);
     else

@@ -73,7 +73,7 @@ static enum status set(void)
     args.environment = str_c(o.environment);
     if (!st) st = cluster_find(o.secret.cluster, &c);
     if (!st) st = secret_value_read(o.file, secret_text(), &args.bytes);
-    if (!st && only_plans()) return plan_show(c, API_METHOD_SET_SECRET, &args);
+    if (!st && client.dry_run) return plan_show(c, API_METHOD_SET_SECRET, &args);
     if (!st) st = rpc_ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
 
@@ -153,7 +153,7 @@ static void select_deleted(struct api_secrets_result *all)
     all->n_deleted = n;
 }
 
-static bool is_listed(const struct api_secrets_result *all, const struct api_secret_summary *wanted)
+static bool has_secret(const struct api_secrets_result *all, const struct api_secret_summary *wanted)
 {
     for (const struct api_secret_summary *s = all->secrets; s < all->secrets + all->n_secrets; s++)
         if (str_eq(s->name, wanted->name) && str_eq(s->environment, wanted->environment) &&
@@ -168,7 +168,7 @@ static void print_deleted(const struct api_secrets_result *all)
     (void)fflush(stdout);
     for (const struct api_secret_summary *s = all->deleted; s < all->deleted + all->n_deleted; s++)
         say("%s %s. 'aurora secret restore' brings it back until %s.", path_of(s),
-            is_listed(all, s) ? "has had another value" : "is deleted", time_text(s->expires_ms));
+            has_secret(all, s) ? "has had another value" : "is deleted", time_text(s->expires_ms));
 }
 
 static enum status list(void)
@@ -220,10 +220,10 @@ const struct verb secret_list = {
 
 static void append_names(struct str **all, uint32_t *n_all, const struct str *names, uint32_t n)
 {
-    struct str *joined = ARENA_ARRAY(&client.arena, struct str, (size_t)*n_all + n);
-    for (uint32_t i = 0; i < *n_all; i++) joined[i] = (*all)[i];
-    for (uint32_t i = 0; i < n; i++) joined[(*n_all)++] = names[i];
-    *all = joined;
+    for (uint32_t i = 0; i < n; i++) {
+        *all = client_grow(*all, *n_all, sizeof(**all));
+        (*all)[(*n_all)++] = names[i];
+    }
 }
 
 static void print_names(const struct str *names, uint32_t n)
@@ -255,10 +255,7 @@ static enum status copy(void)
         args.after = batch.resume_after;
     } while (args.after.p);
 
-    if (client.json) {
-        print_json(&api_copy_secrets_result_desc, &all);
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_copy_secrets_result_desc, &all);
     printf("Copied %s from %s to %s", plural(all.n_copied, "secret"), o.source, o.environment);
     print_names(all.copied, all.n_copied);
     if (!all.n_kept) return STATUS_OK;
@@ -326,7 +323,7 @@ static enum status delete_secret(void)
     enum status st = settle_environment(&secret_delete);
     args.environment = str_c(o.environment);
     if (!st) st = cluster_find(o.secret.cluster, &c);
-    if (!st && only_plans()) return plan_show(c, API_METHOD_DELETE_SECRET, &args);
+    if (!st && client.dry_run) return plan_show(c, API_METHOD_DELETE_SECRET, &args);
     if (!st) st = rpc_do(c, API_METHOD_DELETE_SECRET, &args, RPC_ONCE);
     return st ? st : output_done("{}", "Deleted the secret %s.", secret_text());
 }

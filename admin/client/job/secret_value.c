@@ -1,9 +1,9 @@
 #include "admin/client/job/secret_value.h"
 
+#include "admin/client/lib/input_file.h"
 #include "core/base/limits.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -23,17 +23,6 @@ static ssize_t read_chunk(int fd, struct buf *out)
     ssize_t n = read(fd, buf_reserve(out, CHUNK_BYTES), CHUNK_BYTES);
     if (n > 0) buf_commit(out, (size_t)n);
     return n;
-}
-
-static enum status read_to_end(int fd, const char *source, struct buf *out)
-{
-    for (ssize_t n; (n = read_chunk(fd, out)) != 0;) {
-        if (n < 0 && errno != EINTR) return fail(STATUS_PARAMETER, "%s: %s", source, strerror(errno));
-        if (out->len > MAX_INPUT_BYTES)
-            return fail(STATUS_PARAMETER, "%s is too large: a secret may have %u bytes.", source,
-                        LIMIT_TASK_SECRET_BYTES);
-    }
-    return STATUS_OK;
 }
 
 /* ---------------- at a terminal ---------------- */
@@ -95,19 +84,15 @@ static enum status ask(const char *name, struct buf *out)
 
 enum status secret_value_read(const char *path, const char *name, struct str *ret)
 {
+    if (path && strcmp(path, "-") == 0) path = NULL;
+    bool asks = !path && isatty(STDIN_FILENO);
     struct buf content = { 0 };
-    enum status st;
-    if (path && strcmp(path, "-") != 0) {
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0) return fail(STATUS_PARAMETER, "%s: %s", path, strerror(errno));
-        st = read_to_end(fd, path, &content);
-        close(fd);
-    } else if (isatty(STDIN_FILENO)) {
-        st = ask(name, &content);
-    } else {
-        st = read_to_end(STDIN_FILENO, "Standard input", &content);
-    }
-
+    enum status st = asks ? ask(name, &content) : STATUS_OK;
+    int err = asks ? 0 : input_read_bytes(path, MAX_INPUT_BYTES, &content);
     *ret = buf_take(&content, &client.arena);
-    return st;
+
+    const char *source = path ? path : "Standard input";
+    if (err == EFBIG)
+        return fail(STATUS_PARAMETER, "%s is too large: a secret may have %u bytes.", source, LIMIT_TASK_SECRET_BYTES);
+    return err ? fail(STATUS_PARAMETER, "%s: %s", source, strerror(err)) : st;
 }

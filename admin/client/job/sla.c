@@ -10,48 +10,50 @@ static struct {
     const char *durations, *percentiles;
 } o = { .durations = "1m,10m,1h,12h,7d", .percentiles = "99,95,90,85,75,60,50,30,10" };
 
-/* Calls fn for each part of "a,b". Stops when it returns false. */
-static bool each_part(const char *list, bool (*fn)(struct str part, void *arg), void *arg)
+/* Returns the figure for one part of an option's list. NULL: the part is invalid. */
+typedef const char *figure_of(const struct uptimes *u, struct str part);
+
+static bool is_valid_list(const char *list, figure_of *figure)
 {
     for (const char *p = list; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL)
-        if (!fn(str_trim((struct str){ p, (uint32_t)strcspn(p, ",") }), arg)) return false;
+        if (!figure(&(struct uptimes){ 0 }, str_trim((struct str){ p, (uint32_t)strcspn(p, ",") }))) return false;
     return true;
 }
 
-static enum status read_uptimes(struct uptimes *ret)
+/* Prints a line for each part of the list, with `label` after the part and `unit` after its figure; or an object. */
+static enum status print_figures(const char *list, figure_of *figure, const char *label, const char *unit)
 {
     struct cluster *c;
     struct tasks tasks;
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = tasks_of_job(c, &o.key, true, false, &client.arena, &tasks);
-    if (!st) *ret = uptimes_of(tasks.v, tasks.n);
-    return st == STATUS_TIMEOUT ? STATUS_NETWORK : st; /* as with Aurora's client, which does not ask again */
-}
+    if (st) return st == STATUS_TIMEOUT ? STATUS_NETWORK : st; /* as with Aurora's client, which does not ask again */
 
-/* What both verbs print: lines, or an object. */
-struct result {
-    struct uptimes uptimes;
-    struct buf text;
-};
-
-static void print_result(struct result *r)
-{
-    if (client.json) buf_addc(&r->text, '}');
-    print_buf(&r->text);
+    struct uptimes uptimes = uptimes_of(tasks.v, tasks.n);
+    struct buf out = { 0 };
+    for (struct str rest = str_c(list); rest.n;) {
+        struct str part = str_trim(str_cut(&rest, ','));
+        if (client.json)
+            buf_addf(&out, "%s\"%.*s\":%s", out.len ? "," : "{", STR_ARG(part), figure(&uptimes, part));
+        else
+            buf_addf(&out, "%.*s%s\t- %s %s\n", STR_ARG(part), label, figure(&uptimes, part), unit);
+    }
+    if (client.json) buf_addc(&out, '}');
+    return print_buf(&out);
 }
 
 /* ---- get-task-up-count ---- */
 
-static bool is_duration(struct str part, void *arg)
+static const char *percent_up_for(const struct uptimes *u, struct str duration)
 {
-    (void)arg;
     int64_t seconds;
-    return duration_read(part, &seconds);
+    if (!duration_read(duration, &seconds)) return NULL;
+    return arena_strf(&client.arena, "%.2f", uptimes_percent(u, seconds, u->n)).p;
 }
 
 static bool parse_durations(const char *text, void *to, struct buf *why)
 {
-    if (each_part(text, is_duration, NULL)) return parse_text(text, to, why);
+    if (is_valid_list(text, percent_up_for)) return parse_text(text, to, why);
     buf_addf(why, "'%s' is not a list of durations, such as 30s,1h30m,7d", text);
     return false;
 }
@@ -62,27 +64,9 @@ static const struct option up_count_options[] = {
     OPTIONS_END,
 };
 
-static bool add_up_count(struct str part, void *arg)
-{
-    struct result *r = arg;
-    int64_t seconds;
-    duration_read(part, &seconds);
-    double percent = uptimes_percent(&r->uptimes, seconds, r->uptimes.n);
-    if (client.json)
-        buf_addf(&r->text, "%s\"%.*s\":%.2f", r->text.len ? "," : "{", STR_ARG(part), percent);
-    else
-        buf_addf(&r->text, "%.*s\t- %.2f %%\n", STR_ARG(part), percent);
-    return true;
-}
-
 static enum status up_count(void)
 {
-    struct result r = { 0 };
-    enum status st = read_uptimes(&r.uptimes);
-    if (st) return st;
-    each_part(o.durations, add_up_count, &r);
-    print_result(&r);
-    return STATUS_OK;
+    return print_figures(o.durations, percent_up_for, "", "%");
 }
 
 const struct verb sla_get_task_up_count = {
@@ -94,16 +78,16 @@ const struct verb sla_get_task_up_count = {
 
 /* ---- get-job-uptime ---- */
 
-static bool is_percentile(struct str part, void *arg)
+static const char *uptime_at(const struct uptimes *u, struct str percentile)
 {
-    (void)arg;
     double v;
-    return text_parse_double(part, &v) && v > 0 && v < 100;
+    if (!text_parse_double(percentile, &v) || v <= 0 || v >= 100) return NULL;
+    return arena_strf(&client.arena, "%lld", (long long)uptimes_at(u, v)).p;
 }
 
 static bool parse_percentiles(const char *text, void *to, struct buf *why)
 {
-    if (each_part(text, is_percentile, NULL)) return parse_text(text, to, why);
+    if (is_valid_list(text, uptime_at)) return parse_text(text, to, why);
     buf_addf(why, "'%s' is not a list of percentiles between 0 and 100, such as 50,75,95.5", text);
     return false;
 }
@@ -114,27 +98,9 @@ static const struct option uptime_options[] = {
     OPTIONS_END,
 };
 
-static bool add_uptime(struct str part, void *arg)
-{
-    struct result *r = arg;
-    double percentile = 0;
-    text_parse_double(part, &percentile);
-    long long seconds = uptimes_at(&r->uptimes, percentile);
-    if (client.json)
-        buf_addf(&r->text, "%s\"%.*s\":%lld", r->text.len ? "," : "{", STR_ARG(part), seconds);
-    else
-        buf_addf(&r->text, "%.*s percentile\t- %lld seconds\n", STR_ARG(part), seconds);
-    return true;
-}
-
 static enum status uptime(void)
 {
-    struct result r = { 0 };
-    enum status st = read_uptimes(&r.uptimes);
-    if (st) return st;
-    each_part(o.percentiles, add_uptime, &r);
-    print_result(&r);
-    return STATUS_OK;
+    return print_figures(o.percentiles, uptime_at, " percentile", "seconds");
 }
 
 const struct verb sla_get_job_uptime = {

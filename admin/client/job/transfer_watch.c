@@ -118,16 +118,12 @@ static enum status look(struct transfer_watch *w)
     struct api_list_volumes_args args = { .job = &job };
     enum status st = rpc_ask(w->cluster, API_METHOD_LIST_VOLUMES, &args, RPC_REPEAT, &a, &r);
     const struct api_volumes_result *all = st ? NULL : r->result->volumes_result;
-    if (!all) {
-        arena_release(&a);
-        return st ? st : fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    }
-
     struct api_volume_transfer *now = NULL;
-    for (uint32_t i = 0; i < all->n_transfers; i++)
+    for (uint32_t i = 0; all && i < all->n_transfers; i++)
         if (str_eq(all->transfers[i].id, w->transfer.id)) now = &all->transfers[i];
     if (!now) {
         arena_release(&a);
+        if (!all) return st ? st : fail_without_result();
         return fail(STATUS_UNKNOWN, "The scheduler no longer lists the transfer. See 'aurora volume list'.");
     }
     w->has_target = false;
@@ -148,8 +144,7 @@ enum status transfer_watch_begin(struct transfer_watch *w, enum api_method metho
     enum status st = rpc_wait_ready(w->cluster);
     if (!st) st = rpc_ask(w->cluster, method, args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
-    if (!r->result || !r->result->volumes_result || !r->result->volumes_result->n_transfers)
-        return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    if (!r->result->volumes_result || !r->result->volumes_result->n_transfers) return fail_without_result();
 
     w->transfer = r->result->volumes_result->transfers[0];
     w->changed_ms = client_now_ms();

@@ -137,10 +137,7 @@ static enum status list(void)
     if (st) return st;
 
     select_listed(&all);
-    if (client.json) {
-        print_json(&api_volumes_result_desc, &all);
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_volumes_result_desc, &all);
     if (o.shared)
         print_directories(c, &all);
     else

@@ -181,11 +181,10 @@ static void print_copies(const struct api_offsite_copies *all)
     /* A NULL ends a row, so the last column exists only if it has a mark. */
     table_row(&t, "ID", "INSTANCE", "TIME", "AGE", "SIZE", "CLUSTER", "VOLUME", has_marks ? "REHEARSAL" : NULL, NULL);
     for (const struct api_offsite_copy *c = all->copies; c < all->copies + all->n_copies; c++) {
-        const char *instance = c->has_instance ? arena_strf(&client.arena, "%d", c->instance).p : "-";
         const char *cluster = str_eq(c->cluster_id, all->cluster_id) ? "this" : short_id(c->cluster_id);
-        table_row(&t, short_id(c->id), instance, time_text(c->time_ms), age_text(c->time_ms),
-                  transfer_bytes_text(c->bytes), cluster, c->has_instance ? short_id(c->series) : "-",
-                  has_marks ? rehearsal_text(c) : NULL, NULL);
+        table_row(&t, short_id(c->id), count_text(c->has_instance, c->instance), time_text(c->time_ms),
+                  age_text(c->time_ms), transfer_bytes_text(c->bytes), cluster,
+                  c->has_instance ? short_id(c->series) : "-", has_marks ? rehearsal_text(c) : NULL, NULL);
     }
     table_print(&t);
 }

@@ -40,7 +40,7 @@ static enum status read_bind_file(const char *path)
     for (uint32_t i = 0; i < file.n; i++) {
         const char *name = arena_str(&client.arena, file.v[i].name).p;
         if (jobfile_binding(name)) continue;
-        (void)parse_texts(arena_strf(&client.arena, "%s=%.*s", name, STR_ARG(file.v[i].value)).p, &binds, NULL);
+        texts_add(&binds, arena_strf(&client.arena, "%s=%.*s", name, STR_ARG(file.v[i].value)).p);
     }
     return STATUS_OK;
 }

@@ -44,7 +44,7 @@ static enum status no_such_job(const struct job_key *key)
     return fail(STATUS_PARAMETER, "No active task of %s was found.", key->text);
 }
 
-/* For one instance, and for schedulers whose exportJob is missing or returns only text. */
+/* For one instance, and for Java Aurora, which lacks exportJob. */
 static enum status describe_from_tasks(struct cluster *c, const struct job_key *key, struct api_job_configuration **ret)
 {
     struct api_job_key job = key->job;
@@ -89,7 +89,7 @@ enum status job_description(struct cluster *c, const struct job_key *key, struct
     if (!st && r->response_code == API_RESPONSE_CODE_INVALID_REQUEST) return no_such_job(key);
     if (!st) st = rpc_check(r);
     if (st) return st;
-    *ret = r->result && r->result->export_job_result ? r->result->export_job_result->description : NULL;
+    *ret = r->result->export_job_result ? r->result->export_job_result->description : NULL;
     return *ret ? STATUS_OK : describe_from_tasks(c, key, ret);
 }
 
@@ -173,35 +173,35 @@ static enum status print_updates(const struct api_get_job_update_diff_result *d,
     return st;
 }
 
-void select_instances(struct api_job_update_settings *s, const struct job_key *key)
+struct api_job_update_request update_request_for(const struct job *job, const struct job_key *key)
 {
-    if (!key->has_instances) return;
-    s->has_update_only_these_instances = true;
-    s->n_update_only_these_instances = key->n_instances;
-    s->update_only_these_instances = ARENA_ARRAY(&client.arena, struct api_range, key->n_instances);
-    for (uint32_t i = 0; i < key->n_instances; i++)
-        s->update_only_these_instances[i] = (struct api_range){ true, key->instances[i], true, key->instances[i] };
+    struct api_job_update_settings *s = ARENA_NEW(&client.arena, struct api_job_update_settings);
+    *s = *job->settings;
+    if (key->has_instances) {
+        THRIFT_SET(s, update_only_these_instances, ARENA_ARRAY(&client.arena, struct api_range, key->n_instances));
+        s->n_update_only_these_instances = key->n_instances;
+        for (uint32_t i = 0; i < key->n_instances; i++)
+            s->update_only_these_instances[i] = (struct api_range){ true, key->instances[i], true, key->instances[i] };
+    }
+    return (struct api_job_update_request){ .task_config = job->description->task_config,
+                                            .has_instance_count = true,
+                                            .instance_count = job->description->instance_count,
+                                            .settings = s };
 }
 
 /* Aurora's diff takes the completed instances of a batch job for missing ones. The scheduler's plan knows better. */
 static bool plan_has_no_changes(struct cluster *c, const struct job *job)
 {
     struct api_deploy_request request = { .description = job->description, .settings = job->settings };
-    struct api_response *r;
-    if (rpc_call(c, API_METHOD_PLAN_JOB, &(struct api_plan_job_args){ .request = &request }, RPC_IF_KNOWN,
-                 &client.arena, &r))
-        return false;
-    return r->result && r->result->plan_job_result && r->result->plan_job_result->action == API_DEPLOY_ACTION_NONE;
+    struct api_plan_job_args args = { .request = &request };
+    const struct api_plan_job_result *plan =
+        rpc_peek(c, API_METHOD_PLAN_JOB, &args, RPC_IF_KNOWN, &client.arena).plan_job_result;
+    return plan && plan->action == API_DEPLOY_ACTION_NONE;
 }
 
 enum status print_changes(struct cluster *c, const struct job *job, const struct job_key *key)
 {
-    struct api_job_update_settings settings = *job->settings;
-    select_instances(&settings, key);
-    struct api_job_update_request q = { .task_config = job->description->task_config,
-                                        .has_instance_count = true,
-                                        .instance_count = job->description->instance_count,
-                                        .settings = &settings };
+    struct api_job_update_request q = update_request_for(job, key);
     struct api_get_job_update_diff_args args = { &q };
     struct api_response *r;
     enum status st = rpc_ask(c, API_METHOD_GET_JOB_UPDATE_DIFF, &args, RPC_REPEAT, &client.arena, &r);
@@ -209,10 +209,7 @@ enum status print_changes(struct cluster *c, const struct job *job, const struct
     struct api_get_job_update_diff_result *d = r->result->get_job_update_diff_result;
     if (!d) return fail(STATUS_FAILED, "The scheduler did not return a diff.");
     if (d->n_add && !q.task_config->is_service && plan_has_no_changes(c, job)) d->n_add = 0;
-    if (client.json) {
-        print_json(&api_get_job_update_diff_result_desc, d);
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_get_job_update_diff_result_desc, d);
     printf("This job update will:\n");
     print_group("add", d->add, d->n_add);
     print_group("remove", d->remove, d->n_remove);

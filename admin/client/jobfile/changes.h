@@ -12,8 +12,8 @@ enum status job_description(struct cluster *c, const struct job_key *key, struct
 /* Reads a job as Aurora's subcommands do: jobfile_find(), and then aurora_job_prepare() for its cluster. */
 enum status job_load(const char *path, struct job_key *key, struct job *ret, struct cluster **ret_cluster);
 
-/* Limits an update to the instances in the key, if it has some. */
-void select_instances(struct api_job_update_settings *s, const struct job_key *key);
+/* The update to this job, limited to the instances in the key if it has some. */
+struct api_job_update_request update_request_for(const struct job *job, const struct job_key *key);
 
 /* Fills in the defaults of the scheduler. Refuses what it would refuse, with STATUS_REFUSED. */
 enum status job_populate(struct cluster *c, struct api_job_configuration *job);

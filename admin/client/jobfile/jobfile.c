@@ -2,6 +2,7 @@
 #include "admin/client/lib/clusters.h"
 #include "admin/client/jobfile/jobfile_impl.h"
 #include "admin/client/jobfile/neighbours.h"
+#include "admin/client/lib/input_file.h"
 #include "core/base/map.h"
 #include "core/base/textfile.h"
 #include "core/thrift/job_key.h"
@@ -84,26 +85,18 @@ void source_warning(const struct source *s, const char *at, const char *fmt, ...
 static enum status read_bytes(struct source *s, struct buf *out)
 {
     bool is_stdin = strcmp(s->path, "-") == 0;
-    FILE *f = is_stdin ? stdin : fopen(s->path, "r");
-    size_t n = 0;
+    int err = input_read_bytes(is_stdin ? NULL : s->path, LIMIT_JOB_FILE_BYTES - 1, out);
     if (is_stdin) s->path = "standard input";
-    do {
-        if (f) n = fread(buf_reserve(out, 65536), 1, 65536, f);
-        buf_commit(out, n);
-    } while (n && out->len < LIMIT_JOB_FILE_BYTES);
-    bool failed = !f || ferror(f);
-    if (failed) fail(STATUS_CONFIG, "%s: %s", s->path, strerror(errno));
-    if (f && !is_stdin) fclose(f);
-    if (out->len >= LIMIT_JOB_FILE_BYTES) return fail(STATUS_CONFIG, "%s is too large for a job file", s->path);
-    return failed ? STATUS_CONFIG : STATUS_OK;
+    if (err == EFBIG) return fail(STATUS_CONFIG, "%s is too large for a job file", s->path);
+    return err ? fail(STATUS_CONFIG, "%s: %s", s->path, strerror(err)) : STATUS_OK;
 }
 
 /* Their names, in client.arena. */
 static struct texts find_unused_binds(const struct bindings *b, struct str text)
 {
-    struct texts unused = { .v = ARENA_ARRAY(&client.arena, const char *, b->n) };
+    struct texts unused = { 0 };
     for (uint32_t i = 0; i < b->n; i++)
-        if (!strstr(text.p, arena_strf(&client.arena, "{{%s}}", b->names[i].p).p)) unused.v[unused.n++] = b->names[i].p;
+        if (!strstr(text.p, arena_strf(&client.arena, "{{%s}}", b->names[i].p).p)) texts_add(&unused, b->names[i].p);
     return unused;
 }
 
@@ -322,19 +315,10 @@ static enum status take_key(const char *path, const struct jobs *all, uint32_t i
     return STATUS_OK;
 }
 
-/* Whether somebody gave the job, but forgot the file. */
-static bool is_job_instead(const char *path)
-{
-    struct job_key key = { 0 };
-    struct buf why = { 0 };
-    bool is_key = parse_instances_key(path, &key, &why) && access(path, F_OK) != 0;
-    buf_release(&why);
-    return is_key;
-}
-
 static enum status read_some_jobs(const char *path, const struct job_key *key, struct jobs *ret)
 {
-    if (!key->cluster && is_job_instead(path)) return fail(STATUS_USAGE, "The job file is missing after %s.", path);
+    if (!key->cluster && is_instances_key(path, &(struct job_key){ 0 }) && access(path, F_OK) != 0)
+        return fail(STATUS_USAGE, "The job file is missing after %s.", path);
     enum status st = read_file(&(struct source){ .path = path, .wanted = key->cluster ? key : NULL }, ret);
     return !st && !ret->n ? fail(STATUS_CONFIG, "%s: the file contains no job", path) : st;
 }
@@ -362,20 +346,10 @@ enum status jobfile_find(const char *path, struct job_key *key, struct job *ret)
         *ret = all.v[i];
         found++;
     }
-    if (found != 1)
-        st = fail(STATUS_CONFIG, "%s has %s %s. Its jobs are:%s", path, found ? "more than one job" : "no job",
-                  key->text, buf_cstr(&candidates));
-    buf_release(&candidates);
-    return st;
-}
-
-static bool is_named_like_job_file(const char *text)
-{
-    static const char *const extensions[] = { ".yaml", ".yml", ".json", ".aurora" };
-    const char *dot = strrchr(text, '.');
-    for (size_t i = 0; dot && i < sizeof(extensions) / sizeof(*extensions); i++)
-        if (strcasecmp(dot, extensions[i]) == 0) return true;
-    return false;
+    const char *jobs = buf_take(&candidates, &client.arena).p;
+    if (found == 1) return STATUS_OK;
+    return fail(STATUS_CONFIG, "%s has %s %s. Its jobs are:%s", path, found ? "more than one job" : "no job", key->text,
+                jobs);
 }
 
 bool jobfile_is_meant(const char *text, bool is_valid_key)
@@ -383,7 +357,8 @@ bool jobfile_is_meant(const char *text, bool is_valid_key)
     if (strcmp(text, "-") == 0) return true;
 
     /* A path with slashes can also be a key, and remains one unless its name says otherwise. */
-    if (is_valid_key && !is_named_like_job_file(text)) return false;
+    struct str extension = lower_case(str_c(strrchr(text, '.')));
+    if (is_valid_key && !is_listed(extension, ".yaml .yml .json .aurora")) return false;
 
     struct stat st;
     return stat(text, &st) == 0 && !S_ISDIR(st.st_mode);

@@ -7,7 +7,7 @@
 #include "core/base/text.h"
 #include "core/thrift/job_key.h"
 
-#include <ctype.h>
+#include <math.h>
 #include <stdlib.h>
 
 #define MB (1024 * 1024)
@@ -17,18 +17,39 @@ bool is_aurora_job(const struct node *n)
     return node_member(n, "task") || (node_member(n, "role") && node_member(n, "name"));
 }
 
+/* ---- values, to which config.c has given the types and the defaults of the schema ---- */
+
+/* Unset if it is missing. */
+static struct str text_in(const struct node *n, const char *name)
+{
+    return node_member(n, name) ? member_string(n, name) : (struct str){ 0 };
+}
+
+static bool flag_in(const struct node *n, const char *name)
+{
+    return member_number(n, name) != 0;
+}
+
+/* 0 for NULL. */
+static int32_t read_integer(struct source *s, const struct node *n)
+{
+    if (!n) return 0;
+    if (fabs(n->number) <= INT32_MAX) return (int32_t)n->number;
+    source_error(s, n->source.p, "\"%.*s\" must be a whole number", STR_ARG(n->name));
+    return 0;
+}
+
 /* ---- ports: those that processes name as {{thermos.ports[x]}}, and those that are announced ---- */
 
 struct ports {
     struct str *v;
-    uint32_t n, cap;
+    uint32_t n;
 };
 
 static void add_port(struct ports *p, struct str name)
 {
-    for (uint32_t i = 0; i < p->n; i++)
-        if (str_eq(p->v[i], name)) return;
-    ARRAY_GROW(p->v, p->n + 1, p->cap);
+    if (names_have(p->v, p->n, name)) return;
+    p->v = client_grow(p->v, p->n, sizeof(name));
     p->v[p->n++] = name;
 }
 
@@ -38,7 +59,7 @@ static struct str resolve(const struct node *map, struct str port)
     for (uint32_t steps = node_count(map); steps; steps--) {
         const struct node *next = node_member(map, arena_str(&client.arena, port).p);
         if (!next) break;
-        port = node_text(next);
+        port = next->string;
     }
     return port;
 }
@@ -62,9 +83,8 @@ static void add_ports_of_command(struct ports *p, const struct node *map, struct
 static void find_ports(struct source *s, const struct node *n, struct ports *p)
 {
     const struct node *announce = node_member(n, "announce"), *map = node_member(announce, "portmap");
-    const struct node *processes = node_member(node_member(n, "task"), "processes");
-    for (const struct node *m = processes ? processes->first : NULL; m; m = m->next)
-        add_ports_of_command(p, map, read_string(s, node_member(m, "cmdline")));
+    for (const struct node *m = member_first(node_member(n, "task"), "processes"); m; m = m->next)
+        add_ports_of_command(p, map, text_in(m, "cmdline"));
     for (const struct node *m = map ? map->first : NULL; m; m = m->next) {
         struct str port = resolve(map, m->name);
         if (s->is_strict && !is_static(port) && node_member(map, port.p))
@@ -85,18 +105,14 @@ static void set_resources(struct source *s, const struct node *n, struct api_tas
     if (!r) source_error(s, n->source.p, "the task has no resources");
     find_ports(s, n, &ports);
     struct api_resource *to = c->resources = ARENA_ARRAY(&client.arena, struct api_resource, 4 + ports.n);
-    *to++ = (struct api_resource){ .has_num_cpus = true, .num_cpus = read_number(s, node_member(r, "cpu"), 0) };
-    *to++ =
-        (struct api_resource){ .has_ram_mb = true, .ram_mb = (int64_t)read_number(s, node_member(r, "ram"), 0) / MB };
-    *to++ = (struct api_resource){ .has_disk_mb = true,
-                                   .disk_mb = (int64_t)read_number(s, node_member(r, "disk"), 0) / MB };
+    *to++ = (struct api_resource){ .has_num_cpus = true, .num_cpus = member_number(r, "cpu") };
+    *to++ = (struct api_resource){ .has_ram_mb = true, .ram_mb = (int64_t)member_number(r, "ram") / MB };
+    *to++ = (struct api_resource){ .has_disk_mb = true, .disk_mb = (int64_t)member_number(r, "disk") / MB };
     if (r && (c->resources[0].num_cpus <= 0 || c->resources[1].ram_mb <= 0 || c->resources[2].disk_mb <= 0))
         source_error(s, r->source.p, "cpu, ram and disk must be positive; ram and disk are bytes, at least %d", MB);
     if (gpu && gpu->number < 0) source_error(s, gpu->source.p, "gpu must not be negative (got %g)", gpu->number);
-    if (gpu && gpu->number > 0)
-        *to++ = (struct api_resource){ .has_num_gpus = true, .num_gpus = read_integer(s, gpu, 0) };
+    if (gpu && gpu->number > 0) *to++ = (struct api_resource){ .has_num_gpus = true, .num_gpus = read_integer(s, gpu) };
     for (uint32_t i = 0; i < ports.n; i++) *to++ = (struct api_resource){ .named_port = ports.v[i] };
-    free(ports.v);
     c->has_resources = true;
     c->n_resources = (uint32_t)(to - c->resources);
 }
@@ -104,10 +120,10 @@ static void set_resources(struct source *s, const struct node *n, struct api_tas
 /* "limit:2", "a,b", "!a" */
 static void set_constraint(struct source *s, const struct node *n, struct api_constraint *c)
 {
-    struct str text = read_string(s, n);
+    struct str text = n->string;
     struct api_task_constraint *t = c->constraint = ARENA_NEW(&client.arena, struct api_task_constraint);
     c->name = n->name;
-    if (text.n > 6 && memcmp(text.p, "limit:", 6) == 0) {
+    if (text.n > 6 && str_has_prefix(text, "limit:")) {
         int64_t limit = 0;
         if (!text_parse_i64(str_trim((struct str){ text.p + 6, text.n - 6 }), &limit) || limit != (int32_t)limit)
             source_error(s, n->source.p, "the limit is not a number");
@@ -137,8 +153,7 @@ static void set_lists(struct source *s, const struct node *n, struct api_task_co
         set_constraint(s, m, &c->constraints[c->n_constraints++]);
     c->metadata = ARENA_ARRAY(&client.arena, struct api_metadata, node_count(metadata));
     for (const struct node *m = metadata ? metadata->first : NULL; m; m = m->next)
-        c->metadata[c->n_metadata++] =
-            (struct api_metadata){ read_string(s, node_member(m, "key")), read_string(s, node_member(m, "value")) };
+        c->metadata[c->n_metadata++] = (struct api_metadata){ text_in(m, "key"), text_in(m, "value") };
 }
 
 static void set_policies(struct source *s, const struct node *n, struct api_task_config *c)
@@ -148,75 +163,72 @@ static void set_policies(struct source *s, const struct node *n, struct api_task
         c->partition_policy = ARENA_NEW(&client.arena, struct api_partition_policy);
         *c->partition_policy =
             (struct api_partition_policy){ .has_reschedule = true,
-                                           .reschedule = read_truth(s, node_member(partition, "reschedule"), true),
+                                           .reschedule = flag_in(partition, "reschedule"),
                                            .has_delay_secs = true,
-                                           .delay_secs = read_integer(s, node_member(partition, "delay_secs"), 0) };
+                                           .delay_secs = read_integer(s, node_member(partition, "delay_secs")) };
     }
     if (!sla) return;
-    const struct node *count = node_member(sla, "count"), *percentage = node_member(sla, "percentage"),
-                      *url = node_member(sla, "coordinator_url"), *key = node_member(sla, "status_key");
-    int32_t seconds = read_integer(s, node_member(sla, "duration_secs"), 0);
+    const struct node *count = node_member(sla, "count"), *percentage = node_member(sla, "percentage");
+    int32_t seconds = read_integer(s, node_member(sla, "duration_secs"));
     struct api_sla_policy *p = c->sla_policy = ARENA_NEW(&client.arena, struct api_sla_policy);
     if (count) {
         p->count_sla_policy = ARENA_NEW(&client.arena, struct api_count_sla_policy);
-        *p->count_sla_policy = (struct api_count_sla_policy){ true, read_integer(s, count, 0), true, seconds };
+        *p->count_sla_policy = (struct api_count_sla_policy){ true, read_integer(s, count), true, seconds };
     } else if (percentage) {
         p->percentage_sla_policy = ARENA_NEW(&client.arena, struct api_percentage_sla_policy);
-        *p->percentage_sla_policy =
-            (struct api_percentage_sla_policy){ true, read_number(s, percentage, 0), true, seconds };
+        *p->percentage_sla_policy = (struct api_percentage_sla_policy){ true, percentage->number, true, seconds };
     } else {
         p->coordinator_sla_policy = ARENA_NEW(&client.arena, struct api_coordinator_sla_policy);
-        *p->coordinator_sla_policy = (struct api_coordinator_sla_policy){ read_string(s, url), read_string(s, key) };
+        *p->coordinator_sla_policy =
+            (struct api_coordinator_sla_policy){ text_in(sla, "coordinator_url"), text_in(sla, "status_key") };
     }
 }
 
 /* ---- containers ---- */
 
-static struct api_docker_container *docker(struct source *s, const struct node *n)
+static struct api_docker_container *docker(const struct node *n)
 {
     struct api_docker_container *d = ARENA_NEW(&client.arena, struct api_docker_container);
     const struct node *parameters = node_member(n, "parameters");
-    d->image = read_string(s, node_member(n, "image"));
+    d->image = text_in(n, "image");
     d->has_parameters = true;
     d->parameters = ARENA_ARRAY(&client.arena, struct api_docker_parameter, node_count(parameters));
     for (const struct node *m = parameters ? parameters->first : NULL; m; m = m->next)
-        d->parameters[d->n_parameters++] = (struct api_docker_parameter){ read_string(s, node_member(m, "name")),
-                                                                          read_string(s, node_member(m, "value")) };
+        d->parameters[d->n_parameters++] = (struct api_docker_parameter){ text_in(m, "name"), text_in(m, "value") };
     return d;
 }
 
-static struct api_mesos_container *mesos(struct source *s, const struct node *n)
+static struct api_mesos_container *mesos(const struct node *n)
 {
     struct api_mesos_container *c = ARENA_NEW(&client.arena, struct api_mesos_container);
     const struct node *image = node_member(n, "image"), *volumes = node_member(n, "volumes");
-    struct str name = read_string(s, node_member(image, "name"));
+    struct str name = text_in(image, "name");
     if (image) c->image = ARENA_NEW(&client.arena, struct api_image);
     if (image && node_member(image, "tag")) {
         c->image->docker = ARENA_NEW(&client.arena, struct api_docker_image);
-        *c->image->docker = (struct api_docker_image){ name, read_string(s, node_member(image, "tag")) };
+        *c->image->docker = (struct api_docker_image){ name, text_in(image, "tag") };
     } else if (image) {
         c->image->appc = ARENA_NEW(&client.arena, struct api_appc_image);
-        *c->image->appc = (struct api_appc_image){ name, read_string(s, node_member(image, "image_id")) };
+        *c->image->appc = (struct api_appc_image){ name, text_in(image, "image_id") };
     }
     c->has_volumes = volumes && !config_value_of(volumes)->is_default;
     c->volumes = ARENA_ARRAY(&client.arena, struct api_volume, node_count(volumes));
     for (const struct node *m = volumes ? volumes->first : NULL; m; m = m->next)
-        c->volumes[c->n_volumes++] = (struct api_volume){
-            read_string(s, node_member(m, "container_path")), read_string(s, node_member(m, "host_path")), true,
-            str_eq(read_string(s, node_member(m, "mode")), STR("RW")) ? API_MODE_RW : API_MODE_RO
-        };
+        c->volumes[c->n_volumes++] =
+            (struct api_volume){ text_in(m, "container_path"), text_in(m, "host_path"), true,
+                                 str_eq(text_in(m, "mode"), STR("RW")) ? API_MODE_RW : API_MODE_RO };
     return c;
 }
 
 /* Aurora's client tells the kinds apart by their members, too. */
-static struct api_container *container(struct source *s, const struct node *n)
+static struct api_container *container(const struct node *n)
 {
     struct api_container *c = ARENA_NEW(&client.arena, struct api_container);
     const struct node *inner = node_member(n, "docker"), *image = node_member(n, "image");
     if (inner || (image && image->kind == NODE_STRING))
-        c->docker = docker(s, inner ? inner : n);
+        c->docker = docker(inner ? inner : n);
     else
-        c->mesos = mesos(s, n);
+        c->mesos = mesos(n);
     return c;
 }
 
@@ -227,7 +239,7 @@ static struct api_executor_config *executor(struct source *s, const struct node 
     struct api_executor_config *e = ARENA_NEW(&client.arena, struct api_executor_config);
     const struct node *given = node_member(n, "executor_config");
     const struct node *data = node_member(given, "data");
-    e->name = read_string(s, node_member(given, "name"));
+    e->name = text_in(given, "name");
     if (str_eq(e->name, STR(THERMOS_EXECUTOR)))
         e->data = long_str(thermos_data(n));
     else if (s->is_strict || !config_value_of(data)->is_default)
@@ -241,15 +253,15 @@ static struct api_task_config *task(struct source *s, const struct node *n)
 {
     struct api_task_config *c = ARENA_NEW(&client.arena, struct api_task_config);
     c->has_is_service = c->has_max_task_failures = c->has_priority = c->has_production = true;
-    c->is_service = read_truth(s, node_member(n, "service"), false);
-    c->max_task_failures = read_integer(s, node_member(n, "max_task_failures"), 1);
-    c->priority = read_integer(s, node_member(n, "priority"), 0);
-    c->production = read_truth(s, node_member(n, "production"), false);
-    c->tier = read_string(s, node_member(n, "tier"));
+    c->is_service = flag_in(n, "service");
+    c->max_task_failures = read_integer(s, node_member(n, "max_task_failures"));
+    c->priority = read_integer(s, node_member(n, "priority"));
+    c->production = flag_in(n, "production");
+    c->tier = text_in(n, "tier");
     /* The scheduler derives `production` from the tier. */
     if (c->production && !c->tier.p) c->tier = STR("preferred");
-    c->contact_email = read_string(s, node_member(n, "contact"));
-    if (node_member(n, "container")) c->container = container(s, node_member(n, "container"));
+    c->contact_email = text_in(n, "contact");
+    if (node_member(n, "container")) c->container = container(node_member(n, "container"));
     set_resources(s, n, c);
     set_lists(s, n, c);
     set_policies(s, n, c);
@@ -261,18 +273,19 @@ static void set_strategy(struct source *s, const struct node *n, struct api_job_
 {
     const struct node *sizes = node_member(n, "batch_sizes"), *pause = node_member(n, "autopause_after_batch");
     struct api_job_update_strategy *u = to->update_strategy = ARENA_NEW(&client.arena, struct api_job_update_strategy);
-    int32_t size = read_integer(s, node_member(n, "batch_size"), 1);
+    int32_t size = read_integer(s, node_member(n, "batch_size"));
     if (sizes) {
         struct api_variable_batch_job_update_strategy *v = u->var_batch_strategy =
             ARENA_NEW(&client.arena, struct api_variable_batch_job_update_strategy);
         v->has_group_sizes = v->has_autopause_after_batch = true;
-        v->autopause_after_batch = read_truth(s, pause, false);
+        v->autopause_after_batch = flag_in(n, "autopause_after_batch");
         v->group_sizes = ARENA_ARRAY(&client.arena, int32_t, node_count(sizes));
         for (const struct node *m = sizes->first; m; m = m->next)
-            v->group_sizes[v->n_group_sizes++] = read_integer(s, m, 0);
+            v->group_sizes[v->n_group_sizes++] = read_integer(s, m);
     } else if (pause) {
         u->batch_strategy = ARENA_NEW(&client.arena, struct api_batch_job_update_strategy);
-        *u->batch_strategy = (struct api_batch_job_update_strategy){ true, size, true, read_truth(s, pause, false) };
+        *u->batch_strategy =
+            (struct api_batch_job_update_strategy){ true, size, true, flag_in(n, "autopause_after_batch") };
     } else {
         u->queue_strategy = ARENA_NEW(&client.arena, struct api_queue_job_update_strategy);
         *u->queue_strategy = (struct api_queue_job_update_strategy){ true, size };
@@ -282,7 +295,7 @@ static void set_strategy(struct source *s, const struct node *n, struct api_job_
 static int32_t read_seconds_as_ms(struct source *s, const struct node *n)
 {
     int32_t ms;
-    if (__builtin_mul_overflow(read_integer(s, n, 0), 1000, &ms) && n)
+    if (__builtin_mul_overflow(read_integer(s, n), 1000, &ms) && n)
         source_error(s, n->source.p, "\"%s\" must be at most %d (got %.0f)", config_value_of(n)->path, INT32_MAX / 1000,
                      n->number);
     return ms;
@@ -291,14 +304,14 @@ static int32_t read_seconds_as_ms(struct source *s, const struct node *n)
 static void set_update(struct source *s, const struct node *u, struct api_job_update_settings *to)
 {
     const struct node *pulse = node_member(u, "pulse_interval_secs"), *strategy = node_member(u, "update_strategy");
-    to->update_group_size = read_integer(s, node_member(u, "batch_size"), 1);
-    to->max_per_instance_failures = read_integer(s, node_member(u, "max_per_shard_failures"), 0);
-    to->max_failed_instances = read_integer(s, node_member(u, "max_total_failures"), 0);
+    to->update_group_size = read_integer(s, node_member(u, "batch_size"));
+    to->max_per_instance_failures = read_integer(s, node_member(u, "max_per_shard_failures"));
+    to->max_failed_instances = read_integer(s, node_member(u, "max_total_failures"));
     to->min_wait_in_instance_running_ms = read_seconds_as_ms(s, node_member(u, "watch_secs"));
-    to->rollback_on_failure = read_truth(s, node_member(u, "rollback_on_failure"), true);
-    to->wait_for_batch_completion = read_truth(s, node_member(u, "wait_for_batch_completion"), false);
+    to->rollback_on_failure = flag_in(u, "rollback_on_failure");
+    to->wait_for_batch_completion = flag_in(u, "wait_for_batch_completion");
     to->has_sla_aware = true;
-    to->sla_aware = read_truth(s, node_member(u, "sla_aware"), false);
+    to->sla_aware = flag_in(u, "sla_aware");
     to->has_block_if_no_pulses_after_ms = pulse != NULL;
     to->block_if_no_pulses_after_ms = read_seconds_as_ms(s, pulse);
     if (strategy) set_strategy(s, strategy, to);
@@ -333,10 +346,8 @@ static void set_cron(struct source *s, const struct node *n, struct api_job_conf
 {
     const struct node *policy = node_member(n, "cron_collision_policy");
     int32_t v = API_CRON_COLLISION_POLICY_KILL_EXISTING;
-    j->cron_schedule = read_string(s, node_member(n, "cron_schedule"));
-    char *name = (char *)arena_str(&client.arena, policy->string).p;
-    for (char *p = name; *p; p++) *p = (char)toupper((unsigned char)*p);
-    if (tenum_value(&api_cron_collision_policy_enum, str_c(name), &v) < 0)
+    j->cron_schedule = text_in(n, "cron_schedule");
+    if (tenum_value(&api_cron_collision_policy_enum, upper_case(policy->string), &v) < 0)
         source_error(s, policy->source.p, "cron_collision_policy must be KILL_EXISTING or CANCEL_NEW (got \"%s\")",
                      policy->string.p);
     j->has_cron_collision_policy = true;
@@ -389,7 +400,7 @@ void aurora_job_read(struct source *s, const struct node *written, struct job *r
 
     struct api_job_configuration *j = ret->description;
     j->has_instance_count = true;
-    j->instance_count = read_integer(s, node_member(n, "instances"), 1);
+    j->instance_count = read_integer(s, node_member(n, "instances"));
     j->task_config = task(s, n);
     set_cron(s, n, j);
     jobspec_set_key(j, j->key, &client.arena);

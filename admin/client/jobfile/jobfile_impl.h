@@ -32,14 +32,6 @@ const char *jobfile_binding(const char *name);
 /* Reports an error if the job has an unbound name near one of `unused`, the names of --bind that the file lacks. */
 void reject_mistyped_binds(struct source *s, const struct node *job, const struct texts *unused);
 
-/* Read a member, or return the default if there is none (n is NULL). They complain about other types. */
-double read_number(struct source *s, const struct node *n, double otherwise);
-int32_t read_integer(struct source *s, const struct node *n, int32_t otherwise);
-bool read_truth(struct source *s, const struct node *n, bool otherwise);
-struct str read_string(struct source *s, const struct node *n);
-/* Of anything that a person may write for a text: "true", true, 12. */
-struct str node_text(const struct node *n);
-
 /* The form of Aurora's client: what `aurora job inspect --write-json` prints, and --read-json reads. */
 bool is_aurora_job(const struct node *n);
 void aurora_job_read(struct source *s, const struct node *n, struct job *ret);

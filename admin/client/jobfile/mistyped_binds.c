@@ -7,9 +7,7 @@
 /* Commands and files contain Go's templates: {{.Name}}, {{$x}}, {{json .}}, {{end}}. */
 static bool is_foreign(struct str name)
 {
-    static const char *const keywords[] = { "end", "else", "break", "continue" };
-    for (size_t i = 0; i < sizeof(keywords) / sizeof(*keywords); i++)
-        if (str_eq(name, str_c(keywords[i]))) return true;
+    if (is_listed(name, "end else break continue")) return true;
 
     if (!name.n || name.p[0] == '.' || name.p[0] == '-') return true;
     for (uint32_t i = 0; i < name.n; i++)

@@ -1,5 +1,7 @@
 #include "admin/client/lib/aurora_options.h"
 
+#include "admin/client/lib/client.h"
+
 #include <string.h>
 
 /* Names stand between spaces. */
@@ -64,19 +66,10 @@ static const struct {
     { "aurora_admin sla_probe_hosts", "filename grouping hosts min_job_instance_count" },
 };
 
-static bool is_among(const char *name, const char *names)
-{
-    for (size_t n; *names; names += n + (names[n] == ' ')) {
-        n = strcspn(names, " ");
-        if (n == strlen(name) && memcmp(names, name, n) == 0) return true;
-    }
-    return false;
-}
-
 bool aurora_has_option(const char *command, const char *name)
 {
     for (size_t i = 0; i < sizeof(COMMANDS) / sizeof(*COMMANDS); i++)
         if (strcmp(COMMANDS[i].command, command) == 0)
-            return is_among(name, OF_ALL_COMMANDS) || is_among(name, COMMANDS[i].names);
+            return is_listed(str_c(name), OF_ALL_COMMANDS) || is_listed(str_c(name), COMMANDS[i].names);
     return false;
 }

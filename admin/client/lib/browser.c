@@ -26,8 +26,14 @@ void open_browser(const char *url)
     if (run_program(argv) != 0) printf("%s\n", url);
 }
 
-void open_job_page(struct cluster *c, const struct api_job_key *job)
+const char *job_page(struct cluster *c, const struct api_job_key *job)
 {
     const char *page = cluster_page(c, job->role.p, job->environment.p, job->name.p);
-    if (page) open_browser(page);
+    return page ? page : "";
+}
+
+void open_job_page(struct cluster *c, const struct api_job_key *job)
+{
+    const char *page = job_page(c, job);
+    if (*page) open_browser(page);
 }

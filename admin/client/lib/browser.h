@@ -8,7 +8,8 @@
 
 /* Opens the page in $BROWSER, or in the desktop's browser. Without one, prints the address. */
 void open_browser(const char *url);
-/* The same for the page of a job. */
+/* The address of a job's page, or "" if the scheduler is not found. */
+const char *job_page(struct cluster *c, const struct api_job_key *job);
 void open_job_page(struct cluster *c, const struct api_job_key *job);
 /* Runs a program, found in $PATH, and waits for its end. Returns its exit status, 127 if it could not be started. */
 int run_program(const char *const argv[]);

@@ -2,7 +2,9 @@
 
 #include "admin/client/lib/terminal.h"
 #include "core/base/mask.h"
+#include "core/json/tree.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -81,4 +83,51 @@ struct str client_random_id(void)
     unsigned long long id;
     if (getentropy(&id, sizeof(id)) != 0) abort();
     return arena_strf(&client.arena, "%016llx", id);
+}
+
+void *client_grow(void *v, uint32_t n, size_t size)
+{
+    /* The capacity is the next power of two. */
+    if (n & (n - 1)) return v;
+    void *larger = arena_alloc(&client.arena, (n ? 2 * (size_t)n : 1) * size);
+    return n ? memcpy(larger, v, n * size) : larger;
+}
+
+bool is_listed(struct str word, const char *list)
+{
+    for (size_t n; *list; list += n + (list[n] != '\0')) {
+        n = strcspn(list, " ,");
+        if (str_eq((struct str){ list, (uint32_t)n }, word)) return true;
+    }
+    return false;
+}
+
+bool names_have(const struct str *names, uint32_t n, struct str name)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (str_eq(names[i], name)) return true;
+    return false;
+}
+
+static struct str convert_case(struct str text, int (*convert)(int))
+{
+    char *copy = arena_alloc(&client.arena, (size_t)text.n + 1);
+    for (uint32_t i = 0; i < text.n; i++) copy[i] = (char)convert((unsigned char)text.p[i]);
+    return (struct str){ copy, text.n };
+}
+
+struct str lower_case(struct str text)
+{
+    return convert_case(text, tolower);
+}
+
+struct str upper_case(struct str text)
+{
+    return convert_case(text, toupper);
+}
+
+const struct node *member_first(const struct node *object, const char *name)
+{
+    const struct node *n = node_member(object, name);
+    return n ? n->first : NULL;
 }

@@ -49,6 +49,9 @@ struct client {
     bool verbose;         /* --verbose */
     bool bypass_redirect; /* ask this scheduler, even if another one leads */
     bool detaches;        /* --detach: the command waits for no outcome */
+    bool even_if_blocked; /* a request has the field only if this is true, except for a drain: Java Aurora lacks it */
+    bool dry_run;         /* --dry-run */
+    bool full_watch;      /* --full-watch */
     const char *program;  /* "aurora" or "aurora_admin" */
     bool is_admin;
     const char *command; /* "aurora job create" */
@@ -71,5 +74,19 @@ int64_t client_real_time(int64_t duration);
 
 /* 16 random hexadecimal digits, in client.arena. */
 struct str client_random_id(void);
+
+/* Returns an array in client.arena with room for one more than its n elements. Only this function may have made `v`. */
+void *client_grow(void *v, uint32_t n, size_t size);
+
+/* Whether the word is in a list that is separated by spaces or commas. */
+bool is_listed(struct str word, const char *list);
+bool names_have(const struct str *names, uint32_t n, struct str name);
+/* In client.arena. */
+struct str lower_case(struct str text);
+struct str upper_case(struct str text);
+
+/* The first element of a JSON object's field, or NULL. `object` may be NULL. */
+struct node;
+const struct node *member_first(const struct node *object, const char *name);
 
 #endif

@@ -18,10 +18,7 @@
 #define BUNDLE_CA_FILE "/etc/aurora-bundles/ca.pem"
 #define SETUP_PROGRAM "/usr/sbin/aurora-setup"
 
-static struct {
-    struct cluster **v;
-    uint32_t n, cap;
-} clusters; /* all */
+static struct clusters clusters; /* all */
 
 /* ---- reading clusters.json ---- */
 
@@ -37,7 +34,7 @@ static struct cluster *cluster_named(const char *name)
 {
     struct cluster *c = lookup(name);
     if (c) return c;
-    ARRAY_GROW(clusters.v, clusters.n + 1, clusters.cap);
+    clusters.v = client_grow(clusters.v, clusters.n, sizeof(*clusters.v));
     c = ARENA_NEW(&client.arena, struct cluster);
     c->name = arena_str(&client.arena, str_c(name)).p;
     clusters.v[clusters.n++] = c;
@@ -144,7 +141,7 @@ enum status cluster_find(const char *name, struct cluster **ret)
 
 enum status clusters_find(const char *name, struct clusters *ret)
 {
-    *ret = (struct clusters){ clusters.v, clusters.n };
+    *ret = clusters;
     if (strcmp(name, "*") == 0) return STATUS_OK;
     *ret = (struct clusters){ ARENA_NEW(&client.arena, struct cluster *), 1 };
     return cluster_find(name, ret->v);
@@ -193,11 +190,6 @@ const char *cluster_scheme_of_others(const struct cluster *c, const struct node 
     for (const struct node *n = others->first; n; n = n->next)
         if (n->kind == NODE_STRING && str_has_prefix(n->string, "http:")) return "http:";
     return "https:";
-}
-
-void cluster_forget_url(struct cluster *c)
-{
-    c->url = NULL;
 }
 
 /* Links are printed and passed to a browser, so they omit the credentials and stay valid. */

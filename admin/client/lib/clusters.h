@@ -30,7 +30,8 @@ struct cluster {
     const char *docker_registry; /* resolves {{docker.image[..][..]}}; NULL: Docker Hub */
     const char *token;           /* the login; NULL: a password or Kerberos */
     const char *token_ca_file;   /* the CA that the token names, once that was needed */
-    /* The scheduler in use, without a slash at the end; NULL until cluster_url() has found it. */
+    /* The scheduler in use, without a slash at the end; NULL until cluster_url() has found it. Whoever meets a
+     * failure resets it to NULL. */
     const char *url;
     /* The other schedulers, separated by spaces, as the leader has named them in this run; NULL: none. They are not
      * cached on disk, because an address such as a tunnel's may lead to another cluster tomorrow. */
@@ -66,8 +67,6 @@ const char *cluster_url(struct cluster *c, struct buf *why);
 /* A scheduler may list each of its `others` with both schemes. Returns the one to use: "http:" or "https:". */
 struct node;
 const char *cluster_scheme_of_others(const struct cluster *c, const struct node *others);
-/* Forgets the address, after a failure. */
-void cluster_forget_url(struct cluster *c);
 /* The address of a page for people: proxy_url or the scheduler, then /scheduler/role/environment/name, as far as given.
  * NULL if the scheduler is not found. */
 const char *cluster_page(struct cluster *c, const char *role, const char *environment, const char *name);

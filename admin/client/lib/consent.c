@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-static bool agrees_in_advance, is_dry_run;
+static bool agrees_in_advance;
 
 const struct option consent_options[] = {
     FLAG("yes", 'y', &agrees_in_advance, "agree to the harms that the plan lists, without being asked"),
@@ -12,14 +12,14 @@ const struct option consent_options[] = {
 };
 
 const struct option plan_options[] = {
-    FLAG("dry-run", 0, &is_dry_run, "only print the plan"),
+    FLAG("dry-run", 0, &client.dry_run, "only print the plan"),
     OPTIONS_END,
 };
 
-bool only_plans(void)
-{
-    return is_dry_run;
-}
+const struct option blocked_options[] = {
+    FLAG("even-if-blocked", 0, &client.even_if_blocked, "stop instances even if their replacements cannot start"),
+    OPTIONS_END,
+};
 
 void plan_print_steps(const struct api_plan *plan)
 {

@@ -9,8 +9,9 @@
 extern const struct option consent_options[];
 /* --dry-run */
 extern const struct option plan_options[];
+/* --even-if-blocked, for every subcommand that stops instances in order to replace them. */
+extern const struct option blocked_options[];
 
-bool only_plans(void);
 /* Prints each step on a line; nothing with --json. `plan` is NULL if the scheduler has made none. */
 void plan_print_steps(const struct api_plan *plan);
 /* For --dry-run: makes the dry run, and prints its warnings and its plan. */

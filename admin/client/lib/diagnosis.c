@@ -5,6 +5,7 @@
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/outputs.h"
+#include "admin/client/lib/rpc.h"
 #include "core/json/write.h"
 #include "core/launch/task_members.h"
 #include "core/thrift/task_messages.h"
@@ -16,18 +17,12 @@ enum { TAIL_LINES = 10, EXAMINED_CHECKS = 3 };
 static struct api_result try_call(struct cluster *c, enum api_method method, const char *query, const void *args,
                                   struct arena *a)
 {
-    struct buf body = { 0 };
-    json_write(&body, api_methods[method].args, args, JSON_PLAIN);
-    struct http_exchange x = { .cluster = c,
-                               .path = arena_strf(a, "/api/v1/%s%s", api_methods[method].name, query).p,
-                               .body = { buf_cstr(&body), (uint32_t)body.len },
-                               .content_type = "application/json" };
+    struct http_exchange x = rpc_v1_request(c, method, query, args, a);
     http_run(&x);
 
     struct api_response r = { 0 };
     bool ok = x.status == 200 && json_read(buf_cstr(&x.answer), x.answer.len, &api_response_desc, &r, a, 0, NULL) == 0;
     http_release(&x);
-    buf_release(&body);
     return ok && r.result ? *r.result : (struct api_result){ 0 };
 }
 
@@ -129,35 +124,30 @@ void diagnosis_add_exit(struct buf *out, struct cluster *c, const struct api_tas
     diagnosis_add_output(out, c, e);
 }
 
-void diagnosis_add_output(struct buf *out, struct cluster *c, const struct api_task_exit *e)
+static struct str tail_of(struct cluster *c, const struct api_task_exit *e)
 {
     struct buf tail = { 0 };
     output_tail(c, e->task_id, failed_sidecar(e), TAIL_LINES, &tail);
-    for (struct str rest = { buf_cstr(&tail), (uint32_t)tail.len }; rest.n;) {
+    return buf_take(&tail, &client.arena);
+}
+
+void diagnosis_add_output(struct buf *out, struct cluster *c, const struct api_task_exit *e)
+{
+    for (struct str rest = tail_of(c, e); rest.n;) {
         struct str line = str_cut(&rest, '\n');
         buf_addf(out, "  | %.*s\n", STR_ARG(line));
     }
-    buf_release(&tail);
 }
 
 void diagnosis_add_json(struct buf *out, struct cluster *c, const struct api_job_status_result *status,
                         const struct api_task_exit *e)
 {
     if (!status) return;
-    json_add_name(out, STR("status"));
-    json_write(out, &api_job_status_result_desc, status, JSON_PLAIN);
+    add_json_field(out, "status", &api_job_status_result_desc, status);
 
     const struct api_explain_result *why = explain_pending(c, status, &client.arena);
-    if (why) {
-        json_add_name(out, STR("explanation"));
-        json_write(out, &api_explain_result_desc, why, JSON_PLAIN);
-    }
-    if (e) {
-        struct buf tail = { 0 };
-        output_tail(c, e->task_id, failed_sidecar(e), TAIL_LINES, &tail);
-        json_add_string_field(out, "output", (struct str){ buf_cstr(&tail), (uint32_t)tail.len });
-        buf_release(&tail);
-    }
+    if (why) add_json_field(out, "explanation", &api_explain_result_desc, why);
+    if (e) json_add_string_field(out, "output", tail_of(c, e));
 }
 
 static const char *run_result(const struct api_job_run *run)
@@ -208,8 +198,7 @@ void diagnosis_report_exit(struct cluster *c, const struct api_task_exit *e)
 {
     struct buf text = { 0 };
     diagnosis_add_exit(&text, c, e);
-    if (text.len) say("%.*s", (int)text.len - 1, buf_cstr(&text));
-    buf_release(&text);
+    say_lines(&text);
 }
 
 static void report_failure_once(struct cluster *c, const struct api_job_status_result *status)

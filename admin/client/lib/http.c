@@ -188,7 +188,7 @@ static void add_ca_hint(struct http_exchange *x, CURLcode code, const char *mess
 
 struct transfer {
     CURL *handle;
-    char *downgrade; /* the http:// URL to which an https:// URL redirects; NULL: none */
+    const char *downgrade; /* the http:// URL to which an https:// URL redirects; NULL: none */
     const struct http_exchange *x;
     bool is_diverted;                /* a request with a token was redirected to another page */
     const struct password *password; /* that the request carries; NULL: none from ~/.aurora/passwords */
@@ -227,6 +227,13 @@ static CURLcode ask_for_health(const struct cluster *c, const char *url, long ti
     curl_easy_cleanup(h);
     curl_url_cleanup(health);
     return code;
+}
+
+/* Of the last response; NULL if it has none. */
+static const char *header_of(const struct transfer *t, const char *name)
+{
+    struct curl_header *header;
+    return curl_easy_header(t->handle, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK ? header->value : NULL;
 }
 
 static bool was_redirected(const struct transfer *t)
@@ -282,14 +289,6 @@ static int before_request(void *transfer, __attribute__((unused)) char *peer_ip,
     t->is_pending = true;
     t->alive_ms = now_ms();
     return CURL_PREREQFUNC_OK;
-}
-
-static void learn_others(const struct transfer *t, struct cluster *c)
-{
-    struct curl_header *others;
-    if (curl_easy_header(t->handle, SCHEDULERS_HEADER, 0, CURLH_HEADER, -1, &others) != CURLHE_OK) return;
-    if (!c->others || strcmp(c->others, others->value) != 0)
-        c->others = arena_str(&client.arena, str_c(others->value)).p;
 }
 
 /* Another scheduler that responds, and so will lead or redirect; or NULL. HTTPS is never replaced by HTTP. */
@@ -380,8 +379,8 @@ static size_t check_redirect(char *data, size_t size, size_t n, void *arg)
 
     while (value.n && (unsigned char)*value.p <= ' ') value.p++, value.n--;
     if (value.n < 5 || strncasecmp(value.p, "http:", 5) != 0) return size * n;
-    t->downgrade = xstrndup(value.p, value.n);
-    t->downgrade[strcspn(t->downgrade, "\r\n")] = 0;
+    value = str_cut(&value, '\n');
+    t->downgrade = arena_str(&client.arena, str_cut(&value, '\r')).p;
     return 0;
 }
 
@@ -448,21 +447,6 @@ static bool perform_with_login(struct transfer *t, struct http_exchange *x, cons
     return !t->is_diverted && !t->unlisted;
 }
 
-/* For responses whose body has no place for a warning. */
-static void print_note(const struct transfer *t)
-{
-    struct curl_header *note;
-    if (curl_easy_header(t->handle, "Aurora-Note", 0, CURLH_HEADER, -1, &note) == CURLHE_OK) warn("%s.", note->value);
-}
-
-static void read_denial(const struct transfer *t, struct http_exchange *x)
-{
-    struct curl_header *denial;
-    x->is_explained =
-        x->status && curl_easy_header(t->handle, DENIAL_HEADER, 0, CURLH_HEADER, -1, &denial) == CURLHE_OK;
-    if (x->is_explained) buf_adds(&x->error, denial->value);
-}
-
 bool http_is_exposed(const char *url)
 {
     CURLU *parsed = curl_url();
@@ -494,12 +478,11 @@ static void warn_of_plain_http(const struct transfer *t, const char *base)
 /* A scheduler with -require_https denies a plain request, and names its HTTPS URL. The login is not at fault. */
 static void explain_required_https(const struct transfer *t, struct http_exchange *x, const char *base)
 {
-    struct curl_header *location;
     if (x->status != 403 || !http_is_exposed(base)) return;
-    if (curl_easy_header(t->handle, "Location", 0, CURLH_HEADER, -1, &location) != CURLHE_OK) return;
-    if (!str_has_prefix(str_c(location->value), "https://")) return;
+    const char *location = header_of(t, "Location");
+    if (!str_has_prefix(str_c(location), "https://")) return;
 
-    const char *host = location->value + strlen("https://");
+    const char *host = location + strlen("https://");
     buf_addf(&x->error, "%s accepts only HTTPS from other machines. Use https://%.*s", base, (int)strcspn(host, "/"),
              host);
     x->status = 0;
@@ -511,12 +494,21 @@ static bool is_for_leader(const struct http_exchange *x)
     return str_has_prefix(str_c(x->path), "/api");
 }
 
-static void read_release(const struct transfer *t, struct http_exchange *x)
+static void read_headers(const struct transfer *t, struct http_exchange *x)
 {
-    struct curl_header *release;
-    if (x->cluster->release || !is_for_leader(x)) return;
-    if (curl_easy_header(t->handle, RELEASE_HEADER, 0, CURLH_HEADER, -1, &release) == CURLHE_OK)
-        x->cluster->release = arena_str(&client.arena, str_c(release->value)).p;
+    const char *denial = x->status ? header_of(t, DENIAL_HEADER) : NULL;
+    x->is_explained = denial != NULL;
+    if (denial) buf_adds(&x->error, denial);
+    if (x->status != 200) return;
+
+    /* For responses whose body has no place for a warning. */
+    const char *remark = header_of(t, "Aurora-Note");
+    if (remark) warn("%s.", remark);
+
+    struct cluster *c = x->cluster;
+    struct str others = str_c(header_of(t, SCHEDULERS_HEADER));
+    if (others.p && !str_eq(others, str_c(c->others))) c->others = arena_str(&client.arena, others).p;
+    if (!c->release && is_for_leader(x)) c->release = arena_str(&client.arena, str_c(header_of(t, RELEASE_HEADER))).p;
 }
 
 static void exchange(struct http_exchange *x)
@@ -534,7 +526,6 @@ static void exchange(struct http_exchange *x)
     if (t.downgrade && x->has_secret) {
         buf_addf(&x->error, "%s redirects from HTTPS to %s. No secret is sent there.", base, t.downgrade);
         x->is_untrusted = true;
-        free(t.downgrade);
         return;
     }
     if (x->has_secret && code == CURLE_OK) warn_of_plain_http(&t, base);
@@ -542,7 +533,6 @@ static void exchange(struct http_exchange *x)
         if (!warned) warn("%s redirects from HTTPS to %s. No credentials are sent there.", base, t.downgrade);
         warned = true;
         code = perform(&t, x, t.downgrade);
-        free(t.downgrade);
     }
 
     if (code == CURLE_OK || (code == CURLE_WRITE_ERROR && x->on_piece))
@@ -554,10 +544,7 @@ static void exchange(struct http_exchange *x)
     x->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
     if (x->is_untrusted) add_ca_hint(x, code, t.error);
     explain_required_https(&t, x, base);
-    read_denial(&t, x);
-    if (x->status == 200) print_note(&t);
-    if (x->status == 200) learn_others(&t, x->cluster);
-    if (x->status == 200) read_release(&t, x);
+    read_headers(&t, x);
 
     bool caller_has_ended_it = code == CURLE_ABORTED_BY_CALLBACK && !t.given_up;
     if (!caller_has_ended_it) prepare_retry(&t, x, base);

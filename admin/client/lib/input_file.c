@@ -4,22 +4,27 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { LIMIT_INPUT_FILE_BYTES = 16 << 20, CHUNK_BYTES = 65536 };
 
+int input_read_bytes(const char *path, size_t max, struct buf *out)
+{
+    FILE *f = path ? fopen(path, "re") : stdin;
+    if (!f) return errno;
+    while (!feof(f) && !ferror(f) && out->len <= max)
+        buf_commit(out, fread(buf_reserve(out, CHUNK_BYTES), 1, CHUNK_BYTES, f));
+    int err = out->len > max ? EFBIG : 0;
+    if (ferror(f)) err = errno;
+    if (path) (void)fclose(f);
+    return err;
+}
+
 enum status input_file_read(const char *path, struct str *ret)
 {
-    FILE *f = fopen(path, "re");
-    if (!f) return fail(STATUS_CRASH, "%s: %s", path, strerror(errno));
-
     struct buf content = { 0 };
-    while (!feof(f) && !ferror(f) && content.len <= LIMIT_INPUT_FILE_BYTES)
-        buf_commit(&content, fread(buf_reserve(&content, CHUNK_BYTES), 1, CHUNK_BYTES, f));
-    int err = content.len > LIMIT_INPUT_FILE_BYTES ? EFBIG : 0;
-    if (ferror(f)) err = errno;
-    (void)fclose(f);
-
     uint32_t line = 0;
+    int err = input_read_bytes(path, LIMIT_INPUT_FILE_BYTES, &content);
     const char *problem = err ? NULL : textfile_decode(&content, &line);
     *ret = buf_take(&content, &client.arena);
     if (err) return fail(STATUS_CRASH, "%s: %s", path, strerror(err));
@@ -30,4 +35,10 @@ struct str input_file_line(struct str *rest)
 {
     struct str line = str_cut(rest, '\n');
     return arena_str(&client.arena, str_trim(str_cut(&line, '#')));
+}
+
+const char *path_in_home(const char *path)
+{
+    const char *home = getenv("HOME");
+    return home && *home ? arena_strf(&client.arena, "%s/%s", home, path).p : NULL;
 }

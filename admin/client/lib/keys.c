@@ -3,6 +3,7 @@
 #include "admin/client/lib/clusters.h"
 #include "core/base/limits.h"
 #include "core/base/alloc.h"
+#include "core/base/order.h"
 #include "core/base/text.h"
 #include "core/launch/task_secrets.h"
 #include "core/thrift/job_key.h"
@@ -87,10 +88,12 @@ bool parse_instances_key(const char *text, void *to, struct buf *why)
     return key_from(&p, text, to, why) && (p.n == 4 || !*p.v[4] || parse_instance_list(p.v[4], to, why));
 }
 
-static int by_number(const void *a, const void *b)
+bool is_instances_key(const char *text, struct job_key *ret)
 {
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-    return (x > y) - (x < y);
+    struct buf why = { 0 };
+    bool is_key = parse_instances_key(text, ret, &why);
+    buf_release(&why);
+    return is_key;
 }
 
 /* "3" or "3-5", up to the next comma. */
@@ -101,6 +104,19 @@ static bool parse_range(struct str s, int64_t *first, int64_t *last)
     struct str b = dash ? (struct str){ dash + 1, s.n - a.n - 1 } : a;
     return text_parse_i64(str_trim(a), first) && text_parse_i64(str_trim(b), last) && *first >= 0 && *first <= *last &&
            *last <= INT32_MAX;
+}
+
+void key_clear_instances(struct job_key *k)
+{
+    k->has_instances = true;
+    k->n_instances = 0;
+}
+
+void key_add_instance(struct job_key *k, int32_t id)
+{
+    if (k->n_instances && k->instances[k->n_instances - 1] == id) return;
+    k->instances = client_grow(k->instances, k->n_instances, sizeof(id));
+    k->instances[k->n_instances++] = id;
 }
 
 bool parse_instance_list(const char *text, struct job_key *k, struct buf *why)
@@ -119,12 +135,9 @@ bool parse_instance_list(const char *text, struct job_key *k, struct buf *why)
         while (first <= last) v[n++] = (int32_t)first++;
         p = p[s.n] ? p + s.n + 1 : NULL;
     }
-    qsort(v, n, sizeof(*v), by_number);
-    k->has_instances = true;
-    k->instances = ARENA_ARRAY(&client.arena, int32_t, n);
-    k->n_instances = 0;
-    for (uint32_t i = 0; i < n; i++)
-        if (!i || v[i] != v[i - 1]) k->instances[k->n_instances++] = v[i];
+    qsort(v, n, sizeof(*v), compare_i32);
+    key_clear_instances(k);
+    for (uint32_t i = 0; i < n; i++) key_add_instance(k, v[i]);
     free(v);
     return true;
 }

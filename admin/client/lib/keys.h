@@ -50,6 +50,11 @@ bool parse_job_pattern(const char *text, void *to, struct buf *why);   /* struct
 bool parse_role_key(const char *text, void *to, struct buf *why);      /* struct role_key */
 bool parse_secret_path(const char *text, void *to, struct buf *why);   /* struct secret_path */
 
+/* parse_instances_key() without the reason for a failure. */
+bool is_instances_key(const char *text, struct job_key *ret);
+/* These build a new list of instances, in ascending order. A repeated one is dropped. */
+void key_clear_instances(struct job_key *k);
+void key_add_instance(struct job_key *k, int32_t id);
 /* Reads "0-3,7". */
 bool parse_instance_list(const char *text, struct job_key *to, struct buf *why);
 /* Whether the pattern selects the job. `*` stands for any text, `?` for a character. */

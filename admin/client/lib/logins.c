@@ -17,13 +17,6 @@ static struct stored_login {
     struct stored_login *prev, *next;
 } * logins;
 
-/* NULL: the user has no home directory. */
-static const char *in_home(const char *path)
-{
-    const char *home = getenv("HOME");
-    return home && *home ? arena_strf(&client.arena, "%s/%s", home, path).p : NULL;
-}
-
 static const char *without_final_slashes(struct str url)
 {
     while (url.n && url.p[url.n - 1] == '/') url.n--;
@@ -53,7 +46,7 @@ static bool add_line(struct str line)
 
 enum status logins_load(void)
 {
-    const char *path = in_home(".aurora/logins");
+    const char *path = path_in_home(".aurora/logins");
     logins = NULL;
     if (!path || access(path, F_OK) != 0) return STATUS_OK;
 
@@ -98,8 +91,8 @@ static void add_login(struct file_draft *draft, const char *address, const char 
 /* The file is replaced atomically, and only its owner may read it. */
 static enum status write_file(const char *address, const char *token)
 {
-    const char *path = in_home(".aurora/logins");
-    struct file_draft draft = file_draft_create((char *)in_home(".aurora/logins.XXXXXX"));
+    const char *path = path_in_home(".aurora/logins");
+    struct file_draft draft = file_draft_create((char *)path_in_home(".aurora/logins.XXXXXX"));
     for (const struct stored_login *l = logins; l; l = l->next)
         if (strcmp(l->address, address) != 0) add_login(&draft, l->address, l->token);
     if (token) add_login(&draft, address, token);
@@ -110,7 +103,7 @@ static enum status write_file(const char *address, const char *token)
 
 enum status logins_save(const struct cluster *c, const char *token)
 {
-    const char *directory = in_home(".aurora");
+    const char *directory = path_in_home(".aurora");
     if (!directory) return fail(STATUS_FAILED, "HOME is not set, so no token can be stored. Use AURORA_TOKEN.");
     (void)mkdir(directory, 0700);
     int lock = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

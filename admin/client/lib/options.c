@@ -27,12 +27,16 @@ bool parse_text(const char *text, void *to, struct buf *why)
     return true;
 }
 
+void texts_add(struct texts *t, const char *text)
+{
+    t->v = client_grow(t->v, t->n, sizeof(*t->v));
+    t->v[t->n++] = text;
+}
+
 bool parse_texts(const char *text, void *to, struct buf *why)
 {
     (void)why;
-    struct texts *t = to;
-    ARRAY_GROW(t->v, t->n + 1, t->cap);
-    t->v[t->n++] = text;
+    texts_add(to, text);
     return true;
 }
 
@@ -49,14 +53,9 @@ bool parse_int(const char *text, void *to, struct buf *why)
 
 bool parse_count(const char *text, void *to, struct buf *why)
 {
-    int v;
-    if (!parse_int(text, &v, why)) return false;
-    if (v < 1) {
-        buf_addf(why, "must be at least 1");
-        return false;
-    }
-    *(int *)to = v;
-    return true;
+    if (!parse_int(text, to, why)) return false;
+    if (*(int *)to < 1) buf_adds(why, "must be at least 1");
+    return *(int *)to >= 1;
 }
 
 bool parse_number(const char *text, void *to, struct buf *why)
@@ -85,14 +84,14 @@ bool option_is_argument(const struct option *o)
 
 struct option_list {
     const struct option **v;
-    uint32_t n, cap;
+    uint32_t n;
 };
 
 static void collect_argument(const struct option *o, void *arg)
 {
     struct option_list *l = arg;
     if (!option_is_argument(o)) return;
-    ARRAY_GROW(l->v, l->n + 1, l->cap);
+    l->v = client_grow(l->v, l->n, sizeof(*l->v));
     l->v[l->n++] = o;
 }
 
@@ -102,9 +101,9 @@ struct search {
     struct str name;
     char letter;
     const struct option *exact, *similar;
-    bool are_auroras;      /* the options with the prefix */
-    unsigned n_similar;    /* their number */
-    struct buf candidates; /* their names */
+    bool are_auroras;       /* the options with the prefix */
+    unsigned n_similar;     /* their number */
+    const char *candidates; /* their names */
 };
 
 static void match(const struct option *o, void *arg)
@@ -124,40 +123,29 @@ static void match(const struct option *o, void *arg)
         s->are_auroras = true;
         s->similar = NULL;
         s->n_similar = 0;
-        buf_release(&s->candidates);
     }
 
     /* Two names for one setting are not ambiguous. */
     if (s->similar && s->similar->to == o->to) return;
     s->similar = o;
-    s->n_similar++;
-    buf_addf(&s->candidates, "%s--%s", s->n_similar > 1 ? ", " : "", o->name);
+    const char *before = s->n_similar++ ? arena_strf(&client.arena, "%s, ", s->candidates).p : "";
+    s->candidates = arena_strf(&client.arena, "%s--%s", before, o->name).p;
 }
 
-/* "--name=value" or "--name" */
-static void search(struct search *s, const struct verb *v, const char *text)
+/* `word` is "--name=value", "--name", or begins with "-" and the letter. */
+static struct search search(const struct verb *v, const char *word)
 {
-    s->name = (struct str){ text + 2, (uint32_t)strcspn(text + 2, "=") };
-    options_each(v->options, match, s);
-    options_each(common_options, match, s);
-    if (!s->exact && s->n_similar == 1) s->exact = s->similar;
-}
-
-static const struct option *find_letter(const struct verb *v, char letter)
-{
-    struct search s = { .letter = letter };
+    struct search s = { .letter = word[1] };
+    if (word[1] == '-') s = (struct search){ .name = { word + 2, (uint32_t)strcspn(word + 2, "=") } };
     options_each(v->options, match, &s);
     options_each(common_options, match, &s);
-    return s.exact;
+    if (!s.exact && s.n_similar == 1) s.exact = s.similar;
+    return s;
 }
 
 const struct option *options_find(const struct verb *v, const char *word)
 {
-    struct search s = { 0 };
-    if (word[1] != '-') return find_letter(v, word[1]);
-    search(&s, v, word);
-    buf_release(&s.candidates);
-    return s.exact;
+    return search(v, word).exact;
 }
 
 const struct option *options_argument(const struct option *options, unsigned n)
@@ -165,9 +153,8 @@ const struct option *options_argument(const struct option *options, unsigned n)
     struct option_list l = { 0 };
     options_each(options, collect_argument, &l);
     bool is_last = l.n && n >= l.n && l.v[l.n - 1]->kind >= OPTION_SEVERAL;
-    const struct option *o = n < l.n ? l.v[n] : is_last ? l.v[l.n - 1] : NULL;
-    free(l.v);
-    return o;
+    if (n < l.n) return l.v[n];
+    return is_last ? l.v[l.n - 1] : NULL;
 }
 
 /* ---- reading the command line ---- */
@@ -192,34 +179,18 @@ static enum status argument_status(void)
     return client.is_admin ? STATUS_CRASH : STATUS_USAGE;
 }
 
-static enum status option_error(const struct option *o, const char *text, struct buf *why)
-{
-    const char *dashes = option_is_argument(o) ? "" : "--";
-    if (!why->len) buf_addf(why, "invalid value: '%s'", text);
-    enum status st =
-        fail(o->choices ? STATUS_USAGE : argument_status(), "%s: error: argument %s%s: %s\nTry '%s --help'.",
-             client.command, dashes, o->name, buf_cstr(why), client.command);
-    buf_release(why);
-    return st;
-}
-
-static bool is_choice(const char *choices, const char *text)
-{
-    for (struct str rest = str_c(choices); rest.n;)
-        if (str_eq(str_cut(&rest, ','), str_c(text))) return true;
-    return false;
-}
-
 static enum status set_value(const struct option *o, const char *text)
 {
     struct buf why = { 0 };
-    if (o->choices && !is_choice(o->choices, text)) {
+    if (o->choices && !is_listed(str_c(text), o->choices))
         buf_addf(&why, "invalid choice: '%s' (choose from %s)", text, o->choices);
-        return option_error(o, text, &why);
-    }
-    if (!o->parse(text, o->to, &why)) return option_error(o, text, &why);
-    buf_release(&why);
-    return STATUS_OK;
+    bool is_valid = !why.len && o->parse(text, o->to, &why);
+    struct str reason = buf_take(&why, &client.arena);
+    if (is_valid) return STATUS_OK;
+
+    if (!reason.n) reason = arena_strf(&client.arena, "invalid value: '%s'", text);
+    return fail(o->choices ? STATUS_USAGE : argument_status(), "%s: error: argument %s%s: %s\nTry '%s --help'.",
+                client.command, option_is_argument(o) ? "" : "--", o->name, reason.p, client.command);
 }
 
 /* Whether it does not look like an option: "x", "-", "-1". */
@@ -246,22 +217,15 @@ static enum status use_option(struct reading *r, const struct option *o, const c
 
 static enum status long_option(struct reading *r, const char *text)
 {
-    const char *value = strchr(text, '=');
-    struct search s = { 0 };
     if (strcmp(text, "--help") == 0) {
         r->wants_help = true;
         return STATUS_OK;
     }
-    search(&s, r->verb, text);
-    enum status st = STATUS_OK;
-    if (s.exact)
-        st = use_option(r, s.exact, value ? value + 1 : NULL);
-    else if (s.n_similar)
-        st = usage_error(r->verb, "ambiguous option: %s could match %s", text, buf_cstr(&s.candidates));
-    else
-        st = reject_unknown(r->verb, text);
-    buf_release(&s.candidates);
-    return st;
+    const char *value = strchr(text, '=');
+    struct search s = search(r->verb, text);
+    if (s.exact) return use_option(r, s.exact, value ? value + 1 : NULL);
+    if (s.n_similar) return usage_error(r->verb, "ambiguous option: %s could match %s", text, s.candidates);
+    return reject_unknown(r->verb, text);
 }
 
 /* -v, -l user, -luser, -vl user */
@@ -272,7 +236,7 @@ static enum status short_options(struct reading *r, const char *text)
             r->wants_help = true;
             continue;
         }
-        const struct option *o = find_letter(r->verb, *p);
+        const struct option *o = *p == '-' ? NULL : options_find(r->verb, (char[]){ '-', *p, '\0' });
         if (!o) return reject_unknown(r->verb, text);
         bool is_last = o->kind != OPTION_FLAG;
         enum status st = use_option(r, o, is_last && p[1] ? p + 1 + (p[1] == '=') : NULL);
@@ -304,7 +268,6 @@ static enum status set_arguments(struct reading *r)
         reject_unknown(r->verb, r->arguments.v[at]);
         st = argument_status();
     }
-    free(l.v);
     return st;
 }
 
@@ -329,7 +292,7 @@ enum status options_parse(const struct verb *v, int argc, char **argv, bool *ret
         if (only_arguments || is_value(text)) {
             const struct option *argument = options_argument(v->options, r.arguments.n);
             only_arguments |= argument && argument->kind == OPTION_COMMAND;
-            parse_texts(text, &r.arguments, NULL);
+            texts_add(&r.arguments, text);
         } else if (strcmp(text, "--") == 0) {
             only_arguments = true;
         } else {
@@ -344,7 +307,6 @@ enum status options_parse(const struct verb *v, int argc, char **argv, bool *ret
     } else if (!st) {
         st = set_arguments(&r);
     }
-    free(r.arguments.v);
     return st;
 }
 
@@ -357,7 +319,5 @@ enum status usage_error(const struct verb *v, const char *fmt, ...)
     va_start(ap, fmt);
     buf_vaddf(&out, fmt, ap);
     va_end(ap);
-    fail(STATUS_USAGE, "%s\nTry '%s --help'.", buf_cstr(&out), client.command);
-    buf_release(&out);
-    return STATUS_USAGE;
+    return fail(STATUS_USAGE, "%s\nTry '%s --help'.", buf_take(&out, &client.arena).p, client.command);
 }

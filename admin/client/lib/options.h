@@ -81,10 +81,12 @@ struct option {
         OPTION_END, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL                                                        \
     }
 
+/* In client.arena. */
 struct texts {
     const char **v;
-    uint32_t n, cap;
+    uint32_t n;
 };
+void texts_add(struct texts *t, const char *text);
 
 /* Parsers for common types. */
 bool parse_text(const char *text, void *to, struct buf *why);   /* const char * */

@@ -6,6 +6,7 @@
 #include "core/base/text.h"
 
 #include "api.gen.h"
+#include "core/json/write.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -126,7 +127,7 @@ void table_row(struct table_out *t, const char *first, ...)
     va_start(ap, first);
     uint32_t n = 0;
     for (const char *cell = first; cell; cell = va_arg(ap, const char *)) {
-        ARRAY_GROW(t->cells, t->n_cells + 1, t->cap);
+        t->cells = client_grow(t->cells, t->n_cells, sizeof(*t->cells));
         t->cells[t->n_cells++] = printable_cell(cell);
         n++;
     }
@@ -152,15 +153,11 @@ static void add_cell(struct buf *out, const struct table_out *t, uint32_t i, uns
     if (i >= t->n_columns && t->colour_column && column == (uint32_t)t->colour_column &&
         tenum_value(&api_schedule_status_enum, str_c(text), &status) == 0)
         c = status_colour(status);
-    if (is_last) {
-        struct str s = str_c(text);
-        bool is_cut = room && s.n > room && strchr(text, ' ');
-        if (is_cut) text = arena_strf(&client.arena, "%.*s...", STR_ARG(utf8_cut(s, room - (unsigned)strlen("...")))).p;
-        add_coloured(out, c, text);
-        return;
-    }
+    struct str s = str_c(text);
+    if (is_last && room && s.n > room && strchr(text, ' '))
+        text = arena_strf(&client.arena, "%.*s...", STR_ARG(utf8_cut(s, room - (unsigned)strlen("...")))).p;
     add_coloured(out, c, text);
-    buf_addf(out, "%*s", (int)(width - columns_of(text) + 2), "");
+    if (!is_last) buf_addf(out, "%*s", (int)(width - columns_of(text) + 2), "");
 }
 
 /* 0: so little that the lines may as well wrap. */
@@ -174,7 +171,7 @@ static unsigned room_of_last_column(const unsigned *widths, uint32_t n, unsigned
 void table_print(struct table_out *t)
 {
     if (!t->n_columns) return;
-    unsigned *widths = xcalloc(t->n_columns, sizeof(*widths));
+    unsigned *widths = ARENA_ARRAY(&client.arena, unsigned, t->n_columns);
     for (uint32_t i = 0; i < t->n_cells; i++) {
         unsigned n = columns_of(t->cells[i]);
         if (widths[i % t->n_columns] < n) widths[i % t->n_columns] = n;
@@ -188,23 +185,15 @@ void table_print(struct table_out *t)
     }
     fwrite(out.data, 1, out.len, stdout);
     buf_release(&out);
-    free(widths);
-    table_out_release(t);
-}
-
-void table_out_release(struct table_out *t)
-{
-    free(t->cells);
-    *t = (struct table_out){ 0 };
 }
 
 /* ---- JSON and texts ---- */
 
-void print_json(const struct tdesc *d, const void *obj)
+enum status print_json(const struct tdesc *d, const void *obj)
 {
     struct buf out = { 0 };
     json_write(&out, d, obj, JSON_PLAIN);
-    print_buf(&out);
+    return print_buf(&out);
 }
 
 enum status output_done(const char *json, const char *fmt, ...)
@@ -222,23 +211,37 @@ enum status output_done(const char *json, const char *fmt, ...)
 
 enum status output_result(const struct tdesc *d, const void *obj, const char *fmt, ...)
 {
+    if (client.json) return print_json(d, obj);
+
     struct buf out = { 0 };
     va_list ap;
     va_start(ap, fmt);
-    if (client.json)
-        json_write(&out, d, obj, JSON_PLAIN);
-    else
-        buf_vaddf(&out, fmt, ap);
+    buf_vaddf(&out, fmt, ap);
     va_end(ap);
-    print_buf(&out);
-    return STATUS_OK;
+    return print_buf(&out);
 }
 
-void print_buf(struct buf *b)
+enum status print_buf(struct buf *b)
 {
     if (b->len && b->data[b->len - 1] != '\n') buf_addc(b, '\n');
     fwrite(b->data, 1, b->len, stdout);
     buf_release(b);
+    return STATUS_OK;
+}
+
+void say_lines(struct buf *lines)
+{
+    if (lines->len) say("%.*s", (int)lines->len - 1, buf_cstr(lines));
+    buf_release(lines);
+}
+
+void add_json_field(struct buf *out, const char *name, const struct tdesc *d, const void *obj)
+{
+    if (name)
+        json_add_name(out, str_c(name));
+    else
+        json_add_separator(out);
+    json_write(out, d, obj, JSON_PLAIN);
 }
 
 const char *plural(uint64_t n, const char *noun)
@@ -281,6 +284,16 @@ const char *duration_text(int64_t seconds)
 const char *age_text(int64_t ms)
 {
     return duration_text(time_now_ms() / 1000 - ms / 1000);
+}
+
+const char *figure_text(bool is_known, double value, int decimals, const char *unit)
+{
+    return is_known ? arena_strf(&client.arena, "%.*f%s", decimals, value, unit).p : "-";
+}
+
+const char *count_text(bool is_known, int64_t n)
+{
+    return figure_text(is_known, (double)n, 0, "");
 }
 
 const char *size_text(int64_t mb)

@@ -38,25 +38,29 @@ enum colour status_colour(int schedule_status);
  */
 struct table_out {
     const char **cells; /* in client.arena */
-    uint32_t n_cells, cap;
+    uint32_t n_cells;
     uint32_t n_columns;
     int colour_column; /* cells of this column are names of task states, and coloured as such; 0: none */
 };
 void table_row(struct table_out *t, const char *first, ...) __attribute__((sentinel));
 void table_print(struct table_out *t);
-/* Forgets the rows. */
-void table_out_release(struct table_out *t);
 
-/* Prints a value as Aurora's client does with --write-json: enums by name, booleans as true and false. */
-void print_json(const struct tdesc *d, const void *obj);
+/* Prints a value as Aurora's client does with --write-json: enums by name, booleans as true and false. Returns
+ * STATUS_OK. */
+enum status print_json(const struct tdesc *d, const void *obj);
 
 /* Prints the outcome of a subcommand as a line: the sentence, or with --json the given text or value. Both return
  * STATUS_OK. */
 enum status output_done(const char *json, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 enum status output_result(const struct tdesc *d, const void *obj, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* Prints the text and a line end. */
-void print_buf(struct buf *b);
+/* Prints the text and a line end, and releases the buffer. Returns STATUS_OK. */
+enum status print_buf(struct buf *b);
+
+/* The same on standard error, for whole lines. It prints nothing if there are none. */
+void say_lines(struct buf *lines);
+/* Appends a field of a JSON object; without a name, an element of an array. */
+void add_json_field(struct buf *out, const char *name, const struct tdesc *d, const void *obj);
 
 /* "3 instances", "1 instance". */
 const char *plural(uint64_t n, const char *noun);
@@ -70,6 +74,9 @@ const char *zoned_time_text(int64_t ms);
 /* "45s", "12m", "3h", "5d": a duration; the time since then. */
 const char *duration_text(int64_t seconds);
 const char *age_text(int64_t ms);
+/* For a cell of a table: the number, or "-" if it is not known. */
+const char *figure_text(bool is_known, double value, int decimals, const char *unit);
+const char *count_text(bool is_known, int64_t n);
 /* "512 MB", "3 GB". */
 const char *size_text(int64_t mb);
 

@@ -41,10 +41,11 @@ static enum status ask(struct cluster *c, const char *path, struct arena *a, con
 
 /* ---- which files there are ---- */
 
-static bool is_folder(const struct node *n)
+/* NULL unless the entry is a directory. */
+static const char *folder_name(const struct node *n)
 {
-    const struct node *folder = node_member(n, "folder"), *name = node_member(n, "name");
-    return folder && folder->number != 0 && name && name->kind == NODE_STRING;
+    const struct node *name = node_member(n, "name");
+    return member_number(n, "folder") != 0 && name ? name->string.p : NULL;
 }
 
 /* The newest run of a process: its folders are numbers. */
@@ -52,8 +53,7 @@ static int newest_run(const struct node *list)
 {
     int newest = 0;
     for (const struct node *n = list ? list->first : NULL; n; n = n->next)
-        if (is_folder(n) && atoi(node_member(n, "name")->string.p) > newest)
-            newest = atoi(node_member(n, "name")->string.p);
+        if (folder_name(n) && atoi(folder_name(n)) > newest) newest = atoi(folder_name(n));
     return newest;
 }
 
@@ -74,8 +74,8 @@ enum status outputs_find(struct cluster *c, struct str task_id, const char *side
         st = ask(c, output_path("files", task_id, NULL, "path", logs, a), a, &processes, &why);
     }
     for (const struct node *n = processes ? processes->first : NULL; n && !st; n = n->next) {
-        if (!is_folder(n)) continue;
-        const char *name = node_member(n, "name")->string.p;
+        const char *name = folder_name(n);
+        if (!name) continue;
         st = ask(c, output_path("files", task_id, NULL, "path", arena_strf(a, "%s/%s", logs, name).p, a), a, &runs,
                  &why);
         fn(name, arena_strf(a, "%s/%s/%d/stdout", logs, name, newest_run(runs)).p, arg);
@@ -94,13 +94,6 @@ enum status outputs_find(struct cluster *c, struct str task_id, const char *side
 static int64_t integer(const struct node *piece, const char *name)
 {
     return (int64_t)member_number(piece, name);
-}
-
-static void skip_gap(struct output *o, int64_t from, int64_t resume)
-{
-    /* The end of an incomplete line is gone, so the line counts as removed. */
-    o->removed += resume - from + (int64_t)o->line.len;
-    buf_reset(&o->line);
 }
 
 const char *output_take_removed(struct output *o, struct arena *a)
@@ -132,7 +125,9 @@ static void take_piece(struct output *o, const struct node *piece, output_line_c
     if (!data || data->kind != NODE_STRING) return;
 
     if (node_member(piece, "removed")) {
-        skip_gap(o, integer(piece, "offset"), integer(piece, "next"));
+        /* The end of an incomplete line is gone, so the line counts as removed. */
+        o->removed += integer(piece, "next") - integer(piece, "offset") + (int64_t)o->line.len;
+        buf_reset(&o->line);
         if (!o->pause_at) o->pause_at = integer(piece, "size");
         return;
     }

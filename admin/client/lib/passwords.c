@@ -15,15 +15,6 @@ static struct password *passwords;
 
 /* ---------------- files ---------------- */
 
-/* NULL unless the user has such a file. */
-static const char *find_file(const char *name)
-{
-    const char *home = getenv("HOME");
-    if (!home || !*home) return NULL;
-    const char *path = arena_strf(&client.arena, "%s/%s", home, name).p;
-    return access(path, R_OK) == 0 ? path : NULL;
-}
-
 /* Removes a value in double quotes from the line, and returns it as curl reads it. NULL: the line starts with none. */
 static const char *quoted_value(struct str *line)
 {
@@ -85,9 +76,9 @@ enum other_lines { WARN_OF_OTHER_LINES, SKIP_OTHER_LINES };
 
 static enum status read_file(const char *name, enum other_lines others, struct password **ret)
 {
-    const char *path = find_file(name);
+    const char *path = path_in_home(name);
     *ret = NULL;
-    if (!path) return STATUS_OK;
+    if (!path || access(path, R_OK) != 0) return STATUS_OK;
 
     struct str text = { 0 };
     enum status st = input_file_read(path, &text);

@@ -62,6 +62,14 @@ static void add_explanation(struct http_exchange *x, struct api_response *r, str
     r->details = more;
 }
 
+static enum outcome outcome_of_response(struct http_exchange *x, struct api_response *r, struct arena *a)
+{
+    add_explanation(x, r, a);
+    if (r->response_code != API_RESPONSE_CODE_ERROR_TRANSIENT) return ANSWERED;
+    buf_add_str(&x->error, rpc_messages(r, a));
+    return NOT_READY;
+}
+
 static enum outcome outcome_of(struct http_exchange *x, struct arena *a, struct api_response **ret)
 {
     if (!x->cluster->url || x->missed_leader) return NOT_READY; /* nothing was sent */
@@ -97,10 +105,7 @@ static enum outcome outcome_of(struct http_exchange *x, struct arena *a, struct 
         buf_addf(&x->error, "%s did not return a scheduler response: %s", x->cluster->url, err_str(err));
         return NONSENSE;
     }
-    add_explanation(x, *ret, a);
-    if ((*ret)->response_code != API_RESPONSE_CODE_ERROR_TRANSIENT) return ANSWERED;
-    buf_add_str(&x->error, rpc_messages(*ret, a));
-    return NOT_READY;
+    return outcome_of_response(x, *ret, a);
 }
 
 static enum outcome outcome_of_v1(struct http_exchange *x, struct arena *a, struct api_response **ret)
@@ -114,17 +119,19 @@ static enum outcome outcome_of_v1(struct http_exchange *x, struct arena *a, stru
     if (err || !r->has_response_code || x->status == 401) return outcome_of(x, a, ret);
     if (x->is_explained && x->status == 503) return NOT_READY;
 
-    add_explanation(x, r, a);
     *ret = r;
-    if (r->response_code != API_RESPONSE_CODE_ERROR_TRANSIENT) return ANSWERED;
-    buf_add_str(&x->error, rpc_messages(r, a));
-    return NOT_READY;
+    return outcome_of_response(x, r, a);
 }
 
 /* A failover takes a fraction of a second, so the first retries come soon. Each doubles the time since the start. */
 static const struct wait retries = {
     .pause_ms = FIRST_AGAIN_MS, .growth_percent = 100, .max_pause_ms = AGAIN_MS, .limit_ms = PATIENCE_MS
 };
+
+enum status fail_for_silence(const struct cluster *c)
+{
+    return fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
+}
 
 static void warn_of_retries(const struct cluster *c, const char *why)
 {
@@ -159,12 +166,12 @@ void rpc_skip_warnings(void)
 
 void rpc_skip_warnings_about(const char *instance)
 {
-    parse_texts(instance, &skipped_instances, NULL);
+    texts_add(&skipped_instances, instance);
 }
 
 void rpc_skip_warnings_with(const char *phrase)
 {
-    parse_texts(phrase, &skipped_phrases, NULL);
+    texts_add(&skipped_phrases, phrase);
 }
 
 static bool is_skipped(const char *text)
@@ -206,7 +213,7 @@ static void hold_warning(const char *text)
                .p;
     for (uint32_t i = 0; i < held_warnings.n; i++)
         if (strcmp(held_warnings.v[i], text) == 0) return;
-    parse_texts(text, &held_warnings, NULL);
+    texts_add(&held_warnings, text);
 }
 
 /* Prints the warnings of a response and removes them from it. A subcommand may send one job in several calls, so only
@@ -241,54 +248,72 @@ void rpc_bind_to_plan(enum api_method method, struct str consent)
     bound.path = buf_take(&path, &client.arena).p;
 }
 
-static bool may_write(const struct tmethod *m)
+/* Sends the request until it has a response. On /api/v1 and with RPC_IF_KNOWN, *ret is NULL if the scheduler lacks the
+ * route or the method. */
+static enum status send_call(struct http_exchange request, const struct tmethod *m, enum rpc_repeat repeat,
+                             struct arena *a, struct api_response **ret)
 {
-    return strcmp(m->service, "ReadOnlyScheduler") != 0;
-}
+    struct cluster *c = request.cluster;
+    if (!cluster_has_address(c))
+        return fail(STATUS_UNKNOWN, "clusters.json has neither scheduler_uri nor zk and scheduler_zk_path for %s.",
+                    c->name);
 
-static enum status fail_without_address(const struct cluster *c)
-{
-    return fail(STATUS_UNKNOWN, "clusters.json has neither scheduler_uri nor zk and scheduler_zk_path for %s.",
-                c->name);
+    bool is_v1 = str_has_prefix(str_c(request.path), "/api/v1/");
+    request.is_once = repeat == RPC_ONCE;
+    request.is_retried = repeat != RPC_ONCE;
+    request.may_write = strcmp(m->service, "ReadOnlyScheduler") != 0;
+    for (struct wait w = retries; wait_round(&w);) {
+        struct http_exchange x = request;
+        note("%s: %s", c->name, m->name);
+        http_run(&x);
+        *ret = NULL;
+        enum outcome o = is_v1 ? outcome_of_v1(&x, a, ret) : outcome_of(&x, a, ret);
+        struct str why = buf_take(&x.error, a);
+        http_release(&x);
+        if (o == ANSWERED && !(*ret)->result) (*ret)->result = ARENA_NEW(a, struct api_result);
+        if (o == ANSWERED || (o == NO_SUCH_METHOD && (is_v1 || repeat == RPC_IF_KNOWN))) return STATUS_OK;
+
+        enum status st = status_of(c, o, repeat, why.p, w.rounds == 1);
+        c->url = NULL;
+        if (st) return st;
+    }
+    return fail_for_silence(c);
 }
 
 enum status rpc_call(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
                      struct arena *a, struct api_response **ret)
 {
-    static struct api_response no_such_method = { .response_code = API_RESPONSE_CODE_OK };
+    static struct api_result nothing;
+    static struct api_response no_such_method = { .response_code = API_RESPONSE_CODE_OK, .result = &nothing };
     const struct tmethod *m = &api_methods[method];
     struct buf body = { 0 };
-    if (!cluster_has_address(c)) return fail_without_address(c);
     buf_addf(&body, "[1,\"%s\",%d,0,", m->name, TMSG_CALL);
     if (tjson_write(&body, m->args, args) < 0) return fail(STATUS_PARAMETER, "%s: the request is too large", m->name);
     buf_addc(&body, ']');
-    enum status st = STATUS_OK;
-    enum outcome o = AWAY;
-    for (struct wait w = retries; !st && o != ANSWERED && wait_round(&w);) {
-        struct http_exchange x = { .cluster = c,
-                                   .path = bound.path && bound.method == method ? bound.path : "/api",
-                                   .body = { buf_cstr(&body), (uint32_t)body.len },
-                                   .content_type = "application/vnd.apache.thrift.json",
-                                   .is_once = repeat == RPC_ONCE,
-                                   .may_write = may_write(m),
-                                   .is_retried = repeat != RPC_ONCE,
-                                   .has_secret = method == API_METHOD_SET_SECRET };
-        note("%s: %s", c->name, m->name);
-        http_run(&x);
-        o = outcome_of(&x, a, ret);
-        if (o == NO_SUCH_METHOD && repeat == RPC_IF_KNOWN) {
-            *ret = &no_such_method;
-            o = ANSWERED;
-        }
-        if (o != ANSWERED) st = status_of(c, o, repeat, buf_cstr(&x.error), w.rounds == 1);
-        if (o != ANSWERED) cluster_forget_url(c);
-        http_release(&x);
-    }
+
+    struct http_exchange request = { .cluster = c,
+                                     .path = bound.path && bound.method == method ? bound.path : "/api",
+                                     .body = { buf_cstr(&body), (uint32_t)body.len },
+                                     .content_type = "application/vnd.apache.thrift.json",
+                                     .has_secret = method == API_METHOD_SET_SECRET };
+    enum status st = send_call(request, m, repeat, a, ret);
     buf_release(&body);
-    if (!st && o != ANSWERED)
-        st = fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
-    if (!st) rpc_print_warnings(*ret);
-    return st;
+    if (st) return st;
+    if (!*ret) *ret = &no_such_method;
+    rpc_print_warnings(*ret);
+    return STATUS_OK;
+}
+
+struct http_exchange rpc_v1_request(struct cluster *c, enum api_method method, const char *query, const void *args,
+                                    struct arena *a)
+{
+    struct buf body = { 0 };
+    json_write(&body, api_methods[method].args, args, JSON_PLAIN);
+    return (struct http_exchange){ .cluster = c,
+                                   .path = arena_strf(a, "/api/v1/%s%s", api_methods[method].name, query).p,
+                                   .body = buf_take(&body, a),
+                                   .content_type = "application/json",
+                                   .has_secret = method == API_METHOD_SET_SECRET };
 }
 
 struct str rpc_messages(const struct api_response *r, struct arena *a)
@@ -320,17 +345,27 @@ enum status rpc_check(const struct api_response *r)
 enum status rpc_ask(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
                     struct arena *a, struct api_response **ret)
 {
-    static struct api_result nothing;
     enum status st = rpc_call(c, method, args, repeat, a, ret);
-    if (!st) st = rpc_check(*ret);
-    if (!st && !(*ret)->result) (*ret)->result = &nothing;
-    return st;
+    return st ? st : rpc_check(*ret);
+}
+
+struct api_result rpc_peek(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
+                           struct arena *a)
+{
+    struct api_response *r;
+    return rpc_call(c, method, args, repeat, a, &r) ? (struct api_result){ 0 } : *r->result;
 }
 
 enum status rpc_do(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat)
 {
     struct api_response *r;
     return rpc_ask(c, method, args, repeat, &client.arena, &r);
+}
+
+enum status fail_without_result(void)
+{
+    say("The scheduler's response has no result.");
+    return STATUS_UNKNOWN;
 }
 
 enum status rpc_result(const struct api_response *r, const struct tdesc *type, void *ret)
@@ -341,7 +376,7 @@ enum status rpc_result(const struct api_response *r, const struct tdesc *type, v
         memcpy(ret, tfield_value(f, r->result), type->size);
         return STATUS_OK;
     }
-    return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    return fail_without_result();
 }
 
 enum status rpc_fetch(struct cluster *c, enum api_method method, const void *args, const struct tdesc *type, void *ret)
@@ -351,48 +386,22 @@ enum status rpc_fetch(struct cluster *c, enum api_method method, const void *arg
     return st ? st : rpc_result(r, type, ret);
 }
 
-/* *ret stays NULL if the scheduler lacks the route or the method. */
-static enum status ask_on_v1(struct cluster *c, enum api_method method, const void *args, struct api_response **ret)
+enum status rpc_fetch_existing(struct cluster *c, enum api_method method, const void *args, const struct tdesc *type,
+                               void *ret)
 {
-    struct arena *a = &client.arena;
-    const struct tmethod *m = &api_methods[method];
-    if (!cluster_has_address(c)) return fail_without_address(c);
-
-    struct buf json = { 0 };
-    json_write(&json, m->args, args, JSON_PLAIN);
-    const struct http_exchange request = { .cluster = c,
-                                           .path = arena_strf(a, "/api/v1/%s", m->name).p,
-                                           .body = buf_take(&json, a),
-                                           .content_type = "application/json",
-                                           .is_once = true,
-                                           .may_write = may_write(m) };
-
-    for (struct wait w = retries; wait_round(&w);) {
-        struct http_exchange x = request;
-        note("%s: %s", c->name, m->name);
-        http_run(&x);
-        *ret = NULL;
-        enum outcome o = outcome_of_v1(&x, a, ret);
-        struct str why = arena_str(a, str_c(buf_cstr(&x.error)));
-        http_release(&x);
-
-        if (o == NO_SUCH_METHOD) return STATUS_OK;
-        if (o == ANSWERED) {
-            if (!(*ret)->result) (*ret)->result = ARENA_NEW(a, struct api_result);
-            return rpc_check(*ret);
-        }
-        enum status st = status_of(c, o, RPC_ONCE, why.p, w.rounds == 1);
-        cluster_forget_url(c);
-        if (st) return st;
-    }
-    return fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
+    struct api_response *r;
+    enum status st = rpc_call(c, method, args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+    if (rpc_check(r)) return r->response_code == API_RESPONSE_CODE_INVALID_REQUEST ? STATUS_PARAMETER : STATUS_REFUSED;
+    return rpc_result(r, type, ret);
 }
 
 enum status rpc_ask_v1(struct cluster *c, enum api_method method, const void *args, struct api_response **ret)
 {
-    enum status st = ask_on_v1(c, method, args, ret);
-    if (st || *ret) return st;
-    return rpc_ask(c, method, args, RPC_ONCE, &client.arena, ret);
+    struct arena *a = &client.arena;
+    enum status st = send_call(rpc_v1_request(c, method, "", args, a), &api_methods[method], RPC_ONCE, a, ret);
+    if (st) return st;
+    return *ret ? rpc_check(*ret) : rpc_ask(c, method, args, RPC_ONCE, a, ret);
 }
 
 enum status rpc_wait_ready(struct cluster *c)
@@ -414,31 +423,25 @@ static enum status forbidden(struct http_exchange *x)
     return fail(STATUS_AUTH, "%s denied access: HTTP status %ld", x->cluster->url, x->status);
 }
 
-enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *ret_http)
+enum status rpc_get_page(struct cluster *c, const char *path, struct arena *a, struct rpc_page *ret)
 {
+    *ret = (struct rpc_page){ .body = STR("") };
     for (struct wait w = retries; wait_round(&w);) {
         struct http_exchange x = { .cluster = c, .path = path, .is_retried = true };
         http_run(&x);
-        *ret_http = x.status;
-        bool answered = x.is_untrusted || (x.status && x.status != 503);
-        if (answered) buf_add(out, x.answer.data, x.answer.len);
-        if (!answered && w.rounds == 1)
-            warn_of_retries(c, x.status ? "There is no leading scheduler" : buf_cstr(&x.error));
-        if (!answered) cluster_forget_url(c);
-        enum status st = is_forbidden(&x) ? forbidden(&x) : STATUS_OK;
+        ret->status = x.status;
+        if (x.is_untrusted || (x.status && x.status != 503)) {
+            enum status st = is_forbidden(&x) ? forbidden(&x) : STATUS_OK;
+            ret->body = buf_take(&x.answer, a);
+            ret->root = node_read(ret->body, a);
+            http_release(&x);
+            return st;
+        }
+        if (w.rounds == 1) warn_of_retries(c, x.status ? "There is no leading scheduler" : buf_cstr(&x.error));
+        c->url = NULL;
         http_release(&x);
-        if (answered) return st;
     }
-    return fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
-}
-
-enum status rpc_get_page(struct cluster *c, const char *path, struct arena *a, struct rpc_page *ret)
-{
-    struct buf body = { 0 };
-    enum status st = rpc_get(c, path, &body, &ret->status);
-    ret->body = buf_take(&body, a);
-    ret->root = node_read(ret->body, a);
-    return st;
+    return fail_for_silence(c);
 }
 
 static enum status read_verdict(struct http_exchange *x, struct api_response *r)
@@ -461,17 +464,10 @@ static enum status dry_run(struct cluster *c, enum api_method method, const void
                            enum status (*read_response)(struct http_exchange *x, struct api_response *r),
                            struct api_response *ret)
 {
-    const struct tmethod *m = &api_methods[method];
     struct rpc_page methods;
     enum status st = rpc_get_page(c, "/api/v1", &client.arena, &methods);
     if (st || methods.status != 200) return st;
-    struct buf body = { 0 };
-    json_write(&body, m->args, args, JSON_PLAIN);
-    struct http_exchange x = { .cluster = c,
-                               .path = arena_strf(&client.arena, "/api/v1/%s?dryRun", m->name).p,
-                               .body = buf_take(&body, &client.arena),
-                               .content_type = "application/json",
-                               .has_secret = method == API_METHOD_SET_SECRET };
+    struct http_exchange x = rpc_v1_request(c, method, "?dryRun", args, &client.arena);
     http_run(&x);
     st = read_response(&x, ret);
     http_release(&x);
@@ -504,7 +500,7 @@ enum status rpc_stream(struct cluster *c, const char *path, bool (*fn)(struct st
     if (is_forbidden(&x)) st = forbidden(&x);
     if (x.error.len) note("%s", buf_cstr(&x.error));
     if (st == STATUS_FAILED) fail(st, "%s%s: HTTP status %ld", c->url, path, x.status);
-    if (st == STATUS_NETWORK) cluster_forget_url(c);
+    if (st == STATUS_NETWORK) c->url = NULL;
     http_release(&x);
     return st;
 }

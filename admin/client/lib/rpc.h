@@ -13,6 +13,7 @@
 #define AURORA_ADMIN_CLIENT_LIB_RPC_H
 
 #include "admin/client/lib/clusters.h"
+#include "admin/client/lib/http.h"
 #include "core/thrift/thrift.h"
 
 #include "api.gen.h"
@@ -25,23 +26,34 @@ enum rpc_repeat { RPC_ONCE, RPC_REPEAT, RPC_IF_KNOWN };
 #define RPC_UNKNOWN_CALL "%s cannot execute this call. Is it Java Aurora?"
 
 /* args is the struct of the method's arguments. Returns STATUS_OK if there is an answer, also
- * one that refuses. The answer lives in the arena. */
+ * one that refuses. The answer lives in the arena. Its `result` is never NULL, but may be empty. */
 enum status rpc_call(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
                      struct arena *a, struct api_response **ret);
 /* STATUS_OK if the answer is OK or a WARNING. Otherwise prints its messages and returns STATUS_REFUSED. */
 enum status rpc_check(const struct api_response *r);
-/* Both. The answer then has a result if the method has one. */
+/* Both. */
 enum status rpc_ask(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
                     struct arena *a, struct api_response **ret);
 
+/* rpc_call() for what a subcommand can do without. After an error or a rejection, the result is empty. */
+struct api_result rpc_peek(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
+                           struct arena *a);
 /* rpc_ask() for a caller that needs nothing of the answer. */
 enum status rpc_do(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat);
 
 /* Copies the result of this type to *ret. Fails with STATUS_UNKNOWN if the answer has none. */
 enum status rpc_result(const struct api_response *r, const struct tdesc *type, void *ret);
 
+/* The message and the status for a response that lacks its result. */
+enum status fail_without_result(void);
+/* The message and the status after ten minutes of retries. */
+enum status fail_for_silence(const struct cluster *c);
+
 /* rpc_ask() with RPC_REPEAT and client.arena, and then rpc_result(). */
 enum status rpc_fetch(struct cluster *c, enum api_method method, const void *args, const struct tdesc *type, void *ret);
+/* The same for a method that rejects a request only if its subject does not exist, which gives STATUS_PARAMETER. */
+enum status rpc_fetch_existing(struct cluster *c, enum api_method method, const void *args, const struct tdesc *type,
+                               void *ret);
 /* As rpc_ask() with RPC_ONCE, but on /api/v1, where some of Aurora's methods report more. A scheduler without that
  * route is called on /api. The answer lives in client.arena. */
 enum status rpc_ask_v1(struct cluster *c, enum api_method method, const void *args, struct api_response **ret);
@@ -76,11 +88,12 @@ struct str rpc_messages(const struct api_response *r, struct arena *a);
 /* Prints them on standard error, if there are any. */
 void rpc_say_messages(const struct api_response *r);
 
-/* GET of another address of the scheduler, such as "/api/v1/output?task=..". Repeated like other calls. The HTTP status
- * is in *ret_http; 404 and the like are not errors here. Appends the body to out. */
-enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *ret_http);
+/* A call on /api/v1, for http_run(). `query` follows the path. */
+struct http_exchange rpc_v1_request(struct cluster *c, enum api_method method, const char *query, const void *args,
+                                    struct arena *a);
 
-/* The same, with the body in the arena. */
+/* GET of another address of the scheduler, such as "/api/v1/output?task=..". Repeated like other calls. An HTTP status
+ * such as 404 is no error here. The body is in the arena. */
 struct rpc_page {
     long status;
     struct str body;

@@ -4,6 +4,7 @@
 #include "admin/client/lib/forced_kills.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/wait.h"
+#include "core/store/task_status.h"
 
 #include <stdlib.h>
 
@@ -12,8 +13,19 @@
 
 bool status_is_active(enum api_schedule_status s)
 {
-    return s != API_SCHEDULE_STATUS_FAILED && s != API_SCHEDULE_STATUS_FINISHED && s != API_SCHEDULE_STATUS_KILLED &&
-           s != API_SCHEDULE_STATUS_LOST;
+    return !status_in(s, TASKS_TERMINAL);
+}
+
+struct api_resource resources_sum(const struct api_resource_aggregate *all)
+{
+    struct api_resource sum = { 0 };
+    for (uint32_t i = 0; all && i < all->n_resources; i++) {
+        sum.num_cpus += all->resources[i].num_cpus;
+        sum.ram_mb += all->resources[i].ram_mb;
+        sum.disk_mb += all->resources[i].disk_mb;
+        sum.num_gpus += all->resources[i].num_gpus;
+    }
+    return sum;
 }
 
 const struct api_task_event *task_last_event(const struct api_scheduled_task *t)
@@ -58,6 +70,16 @@ static enum status ask_for_tasks(struct cluster *c, enum api_method method, stru
     return st;
 }
 
+struct api_task_query tasks_in_states(uint32_t states)
+{
+    const struct tenum *all = &api_schedule_status_enum;
+    struct api_task_query q = { 0 };
+    THRIFT_SET(&q, statuses, ARENA_ARRAY(&client.arena, enum api_schedule_status, all->n));
+    for (uint32_t i = 0; i < all->n; i++)
+        if (status_in(all->values[i], states)) q.statuses[q.n_statuses++] = all->values[i];
+    return q;
+}
+
 enum status tasks_query(struct cluster *c, struct api_task_query *q, struct arena *a, struct tasks *ret)
 {
     return ask_for_tasks(c, API_METHOD_GET_TASKS_WITHOUT_CONFIGS, q, a, ret);
@@ -78,6 +100,16 @@ enum status tasks_of_job(struct cluster *c, const struct job_key *key, bool only
     select_tasks(ret, only_active);
     tasks_sort(ret);
     return st;
+}
+
+enum status job_status_find(struct cluster *c, struct api_job_key job, struct arena *a,
+                            const struct api_job_status_result **ret)
+{
+    struct api_response *r;
+    struct api_get_job_status_args args = { .job = &job };
+    enum status st = rpc_call(c, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, a, &r);
+    *ret = st ? NULL : r->result->job_status_result;
+    return st || r->response_code == API_RESPONSE_CODE_INVALID_REQUEST ? st : rpc_check(r);
 }
 
 /* ---- waiting ---- */
@@ -113,6 +145,14 @@ enum status tasks_wait_until(struct cluster *c, const struct job_key *key, const
     enum status st = tasks_wait(c, key, strcmp(state, "FINISHED") == 0, 0);
     if (!st) diagnosis_report_failure(c, key); /* in words only: the exit status is that of Aurora's client */
     return st;
+}
+
+struct job_key tasks_instances(const struct job_key *key, const struct tasks *l)
+{
+    struct job_key k = *key;
+    key_clear_instances(&k);
+    for (uint32_t i = 0; i < l->n; i++) key_add_instance(&k, l->v[i].assigned_task->instance_id);
+    return k;
 }
 
 enum status check_instances(const struct job_key *key, const struct tasks *active)
@@ -159,12 +199,7 @@ static int by_key(const void *a, const void *b)
 
 static void add_job(struct job_list *l, struct cluster *c, const struct api_job_key *key, bool may_be_cron)
 {
-    if (l->n == l->cap) {
-        l->cap = 2 * l->cap + 16;
-        struct found_job *larger = ARENA_ARRAY(&client.arena, struct found_job, l->cap);
-        if (l->n) memcpy(larger, l->v, l->n * sizeof(*larger));
-        l->v = larger;
-    }
+    l->v = client_grow(l->v, l->n, sizeof(*l->v));
     l->v[l->n++] = (struct found_job){ c, *key, job_text(c->name, key), may_be_cron };
 }
 

@@ -18,8 +18,17 @@ bool status_is_active(enum api_schedule_status s);
 enum status tasks_of_job(struct cluster *c, const struct job_key *key, bool only_active, bool with_data,
                          struct arena *a, struct tasks *ret);
 
+/* A query for the tasks in these states, a set of core/store/task_status.h. */
+struct api_task_query tasks_in_states(uint32_t states);
 /* The tasks that fit the query, without executor data, in the scheduler's order. */
 enum status tasks_query(struct cluster *c, struct api_task_query *q, struct arena *a, struct tasks *ret);
+
+/* Asks getJobStatus. *ret is NULL if the job does not exist. */
+enum status job_status_find(struct cluster *c, struct api_job_key job, struct arena *a,
+                            const struct api_job_status_result **ret);
+
+/* The amounts of CPUs, RAM, disk and GPUs. `all` may be NULL. */
+struct api_resource resources_sum(const struct api_resource_aggregate *all);
 
 /* The newest event of the task; an empty one if it has none. */
 const struct api_task_event *task_last_event(const struct api_scheduled_task *t);
@@ -29,6 +38,8 @@ enum status tasks_wait(struct cluster *c, const struct job_key *key, bool until_
 /* The values of --wait-until. */
 #define WAIT_UNTIL "PENDING,RUNNING,FINISHED"
 enum status tasks_wait_until(struct cluster *c, const struct job_key *key, const char *state);
+/* The key with the instances of these tasks. */
+struct job_key tasks_instances(const struct job_key *key, const struct tasks *l);
 /* Prints "Invalid instance parameter" and returns STATUS_PARAMETER if an instance of the key is not active. */
 enum status check_instances(const struct job_key *key, const struct tasks *active);
 /* What --dry-run says: "Would kill instances 0-2 of devcluster/www/prod/hello." */
@@ -44,7 +55,7 @@ struct found_job {
 };
 struct job_list {
     struct found_job *v; /* in client.arena */
-    uint32_t n, cap;
+    uint32_t n;
 };
 enum status jobs_that_fit(const struct job_pattern *p, struct job_list *ret);
 

@@ -4,22 +4,13 @@
 #include "core/jobspec/field.h"
 #include "core/thrift/job_key.h"
 
-#include <ctype.h>
-
 enum { SHORTEST_NAME = 3, LONG_NAME = 8, MAX_COMPARED_BYTES = 32 };
-
-static struct str in_lower_case(struct str text)
-{
-    char *copy = arena_alloc(&client.arena, text.n + 1);
-    for (uint32_t i = 0; i < text.n; i++) copy[i] = (char)tolower((unsigned char)text.p[i]);
-    return (struct str){ copy, text.n };
-}
 
 bool names_are_near(struct str a, struct str b)
 {
     uint32_t longer = a.n > b.n ? a.n : b.n;
-    a = in_lower_case(a);
-    b = in_lower_case(b);
+    a = lower_case(a);
+    b = lower_case(b);
     if (str_eq(a, b)) return true;
 
     /* Very short names are all near each other. */

@@ -1,15 +1,11 @@
 #include "admin/client/lib/uptimes.h"
+
+#include "core/base/order.h"
 #include "core/base/quantity.h"
 
 #include <math.h>
 #include <stdlib.h>
 #include <time.h>
-
-static int by_length(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return (x > y) - (x < y);
-}
 
 struct uptimes uptimes_of(const struct api_scheduled_task *v, uint32_t n)
 {
@@ -20,7 +16,7 @@ struct uptimes uptimes_of(const struct api_scheduled_task *v, uint32_t n)
         while (e < end && e->status != API_SCHEDULE_STATUS_RUNNING) e++;
         if (e < end) u.seconds[u.n++] = now - e->timestamp / 1000;
     }
-    if (u.n) qsort(u.seconds, u.n, sizeof(*u.seconds), by_length);
+    if (u.n) qsort(u.seconds, u.n, sizeof(*u.seconds), compare_i64);
     return u;
 }
 

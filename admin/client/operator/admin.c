@@ -1,6 +1,7 @@
 #include "admin/client/operator/admin.h"
 
 #include "admin/client/lib/input_file.h"
+#include "core/base/order.h"
 
 #include <stdlib.h>
 
@@ -48,16 +49,11 @@ enum status admin_fetch(enum api_method method, const void *args, const struct t
 
 /* ---- hosts ---- */
 
-static int by_name(const void *a, const void *b)
-{
-    return str_cmp(*(const struct str *)a, *(const struct str *)b);
-}
-
 /* Sorts them, and removes duplicates. */
 static void tidy(struct hosts *h)
 {
     uint32_t n = 0;
-    if (h->n) qsort(h->v, h->n, sizeof(*h->v), by_name);
+    if (h->n) qsort(h->v, h->n, sizeof(*h->v), compare_str);
     for (uint32_t i = 0; i < h->n; i++)
         if (!i || !str_eq(h->v[i], h->v[i - 1])) h->v[n++] = h->v[i];
     h->n = n;
@@ -69,16 +65,16 @@ enum status hosts_read(const char *list, const char *file, struct hosts *ret)
     struct str text = str_c(list);
     if (file && input_file_read(file, &text)) return STATUS_CRASH;
 
-    uint32_t most = 1;
-    for (uint32_t i = 0; i < text.n; i++) most += text.p[i] == ',' || text.p[i] == '\n';
-    *ret = (struct hosts){ ARENA_ARRAY(&client.arena, struct str, most), 0 };
+    *ret = (struct hosts){ 0 };
     for (uint32_t number = 1; text.n; number++) {
         for (struct str line = input_file_line(&text); line.n;) {
             struct str host = arena_str(&client.arena, str_trim(str_cut(&line, ',')));
             if (strpbrk(host.p, " \t;\"'"))
                 return fail(STATUS_CRASH, "%s:%u: '%s' is not a host name; separate hosts by lines or commas",
                             file ? file : "the list of hosts", number, host.p);
-            if (host.n) ret->v[ret->n++] = host;
+            if (!host.n) continue;
+            ret->v = client_grow(ret->v, ret->n, sizeof(host));
+            ret->v[ret->n++] = host;
         }
     }
     tidy(ret);
@@ -87,7 +83,7 @@ enum status hosts_read(const char *list, const char *file, struct hosts *ret)
 
 bool hosts_have(const struct hosts *h, struct str host)
 {
-    return h->n && bsearch(&host, h->v, h->n, sizeof(*h->v), by_name);
+    return h->n && bsearch(&host, h->v, h->n, sizeof(*h->v), compare_str);
 }
 
 enum status hosts_given(struct hosts *ret)

@@ -4,6 +4,7 @@
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
 #include "core/json/write.h"
+#include "core/store/task_status.h"
 #include "log/entry/backup.h"
 
 #include <fnmatch.h>
@@ -18,7 +19,7 @@ static enum status simple(enum api_method method, const void *args, const char *
     struct api_response *r;
     enum status st = admin_ask(method, args, RPC_ONCE, &r);
     if (!st) printf("%s\n", client.json ? "{}" : done);
-    if (!st && r->n_details) say("%s", rpc_messages(r, &client.arena).p);
+    if (!st) rpc_say_messages(r);
     return st;
 }
 
@@ -87,10 +88,7 @@ static enum status list_backups(void)
     struct api_list_backups_result all;
     enum status st = ask_backups(&all);
     if (st) return st;
-    if (client.json) {
-        print_json(&api_list_backups_result_desc, &all);
-        return st;
-    }
+    if (client.json) return print_json(&api_list_backups_result_desc, &all);
     printf("%u available backups:\n", all.n_backups);
     for (uint32_t i = 0; i < all.n_backups; i++) printf("%s\n", all.backups[i].p);
     return STATUS_OK;
@@ -142,38 +140,24 @@ const struct verb admin_stage_recovery = {
     .run = stage,
 };
 
-static void print_task(struct table_out *t, const struct api_scheduled_task *task)
-{
-    const struct api_assigned_task *a = task->assigned_task;
-    if (!a || !a->task || !a->task->job) return;
-    table_row(t, a->task->job->role.p, a->task->job->environment.p, a->task->job->name.p,
-              arena_strf(&client.arena, "%d", a->instance_id).p, enum_text(&api_schedule_status_enum, task->status),
-              a->task_id.p, NULL);
-}
-
 static void print_table(const struct api_query_recovery_result *tasks)
 {
     struct table_out t = { .colour_column = 4 };
     table_row(&t, "ROLE", "ENV", "JOB", "INSTANCE", "STATUS", "TASK ID", NULL);
-    for (uint32_t i = 0; i < tasks->n_tasks; i++) print_task(&t, &tasks->tasks[i]);
-    table_print(&t);
-}
-
-static struct api_task_query active_tasks(void)
-{
-    static enum api_schedule_status statuses[32];
-    struct api_task_query q = { .has_statuses = true, .statuses = statuses };
-    for (uint32_t i = 0; i < api_schedule_status_enum.n; i++) {
-        enum api_schedule_status s = (enum api_schedule_status)api_schedule_status_enum.values[i];
-        if (status_is_active(s)) statuses[q.n_statuses++] = s;
+    for (uint32_t i = 0; i < tasks->n_tasks; i++) {
+        const struct api_assigned_task *a = tasks->tasks[i].assigned_task;
+        if (!a || !a->task || !a->task->job) continue;
+        table_row(&t, a->task->job->role.p, a->task->job->environment.p, a->task->job->name.p,
+                  count_text(true, a->instance_id), enum_text(&api_schedule_status_enum, tasks->tasks[i].status),
+                  a->task_id.p, NULL);
     }
-    return q;
+    table_print(&t);
 }
 
 /* The active tasks of the loaded backup. */
 static enum status ask_loaded(struct api_query_recovery_result *ret)
 {
-    struct api_task_query q = active_tasks();
+    struct api_task_query q = tasks_in_states(~TASKS_TERMINAL);
     struct api_query_recovery_args args = { &q };
     struct api_response *r;
     enum status st = admin_ask(API_METHOD_QUERY_RECOVERY, &args, RPC_REPEAT, &r);
@@ -269,7 +253,7 @@ static struct api_query_recovery_result with_other_status(const struct api_query
 
 static enum status ask_present(struct api_query_recovery_result *ret)
 {
-    struct api_task_query q = active_tasks();
+    struct api_task_query q = tasks_in_states(~TASKS_TERMINAL);
     struct cluster *c;
     struct tasks present = { 0 };
     enum status st = admin_cluster(&c);
@@ -306,15 +290,9 @@ static void add_changed(struct buf *out, const struct api_query_recovery_result 
 {
     json_begin_object_field(out, "changed");
     json_begin_array_field(out, "tasks");
-    for (uint32_t i = 0; i < tasks->n_tasks; i++) {
-        json_add_separator(out);
-        json_write(out, &api_scheduled_task_desc, &tasks->tasks[i], JSON_PLAIN);
-    }
+    for (uint32_t i = 0; i < tasks->n_tasks; i++) add_json_field(out, NULL, &api_scheduled_task_desc, &tasks->tasks[i]);
     json_end_array(out);
-    if (plan) {
-        json_add_name(out, STR("records"));
-        json_write(out, &api_recovery_plan_desc, plan, JSON_PLAIN);
-    }
+    if (plan) add_json_field(out, "records", &api_recovery_plan_desc, plan);
     json_end_object(out);
 }
 
@@ -335,14 +313,12 @@ static enum status preview(void)
     struct api_query_recovery_result changed = with_other_status(&loaded, &present);
     if (client.json) {
         struct buf out = { 0 };
-        buf_adds(&out, "{\"killed\":");
-        json_write(&out, &api_query_recovery_result_desc, &killed, JSON_PLAIN);
-        buf_adds(&out, ",\"started\":");
-        json_write(&out, &api_query_recovery_result_desc, &started, JSON_PLAIN);
+        json_begin_object(&out);
+        add_json_field(&out, "killed", &api_query_recovery_result_desc, &killed);
+        add_json_field(&out, "started", &api_query_recovery_result_desc, &started);
         add_changed(&out, &changed, plan);
         buf_addc(&out, '}');
-        print_buf(&out);
-        return STATUS_OK;
+        return print_buf(&out);
     }
     print_part("killed (not in the backup)", &killed);
     print_part("started again (terminated since the backup)", &started);
@@ -369,10 +345,7 @@ static enum status commit(void)
     if (st) return st;
 
     const struct api_written_backup *copy = r->result->written_backup;
-    if (client.json) {
-        print_json(&api_written_backup_desc, copy ? copy : &(struct api_written_backup){ 0 });
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_written_backup_desc, copy ? copy : &(struct api_written_backup){ 0 });
     printf("The backup has been restored. This scheduler exits, and the next leader starts from the restored state.\n");
     if (copy) print_way_back(copy);
     return STATUS_OK;

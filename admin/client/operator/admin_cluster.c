@@ -3,7 +3,6 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 /* ---- get_cluster_config ---- */
@@ -22,8 +21,7 @@ static void add_assignment(struct buf *out, const char *name, const char *value)
 {
     bool plain =
         *value && !value[strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/@%+=")];
-    buf_adds(out, exported ? "export AURORA_CLUSTER_" : "AURORA_CLUSTER_");
-    for (const char *p = name; *p; p++) buf_addc(out, (char)toupper((unsigned char)*p));
+    buf_addf(out, "%sAURORA_CLUSTER_%s", exported ? "export " : "", upper_case(str_c(name)).p);
     buf_adds(out, plain ? "=" : "='");
     for (const char *p = value; *p; p++) {
         if (*p == '\'')
@@ -63,8 +61,7 @@ static enum status print_config(void)
     if (c->zk && as_shell) add_assignment(&out, "zk_port", arena_strf(&client.arena, "%d", c->zk_port).p);
     if (c->zk && !as_shell) buf_addf(&out, ", \"zk_port\": %d", c->zk_port);
     if (!as_shell) buf_addc(&out, '}');
-    print_buf(&out);
-    return STATUS_OK;
+    return print_buf(&out);
 }
 
 const struct verb admin_get_cluster_config = {
@@ -83,12 +80,9 @@ static enum status print_scheduler(void)
     enum status st = admin_cluster(&c);
     if (st) return st;
     const char *url = cluster_url(c, &why);
-    if (url)
-        printf(client.json ? "{\"url\":\"%s\"}\n" : "Found leading scheduler at: %s\n", url);
-    else
-        st = fail(STATUS_CRASH, "%s", buf_cstr(&why));
-    buf_release(&why);
-    return st;
+    if (!url) return fail(STATUS_CRASH, "%s", buf_take(&why, &client.arena).p);
+    printf(client.json ? "{\"url\":\"%s\"}\n" : "Found leading scheduler at: %s\n", url);
+    return STATUS_OK;
 }
 
 const struct verb admin_get_scheduler = {
@@ -129,8 +123,7 @@ static enum status reconcile(void)
     bool all = strcmp(o.type, "implicit") == 0;
     enum status st = all ? admin_ask(API_METHOD_TRIGGER_IMPLICIT_TASK_RECONCILIATION, &implicit, RPC_ONCE, &r)
                          : admin_ask(API_METHOD_TRIGGER_EXPLICIT_TASK_RECONCILIATION, &explicit, RPC_ONCE, &r);
-    if (!st) printf("%s\n", client.json ? "{}" : "Reconciliation has started.");
-    return st;
+    return st ? st : output_done("{}", "Reconciliation has started.");
 }
 
 const struct verb admin_reconcile_tasks = {

@@ -1,6 +1,6 @@
 /* aurora_admin host_drain */
-#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/browser.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/operator/maintenance.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
@@ -87,7 +87,7 @@ static bool is_drained(const struct host_statuses *l, struct str host)
 static enum status drain(struct cluster *c, struct hosts *group, struct host_statuses *ret)
 {
     for (uint32_t i = 0; i < group->n; i++) say("Moving tasks away from %.*s", STR_ARG(group->v[i]));
-    go_ahead_if_blocked(); /* as in Aurora */
+    client.even_if_blocked = true; /* as in Aurora */
     maintenance_warn_pinned(c, group);
     enum status st = maintenance_sla_drain(c, group, o.sla, DRAIN_TIMEOUT_SECS, ret);
 

@@ -1,5 +1,5 @@
 /* aurora_admin host_activate, host_deactivate, host_status and sla_host_drain */
-#include "admin/client/lib/blocked.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/operator/admin.h"
 #include "core/json/tree.h"
 #include "core/thrift/job_key.h"
@@ -15,26 +15,28 @@ static const struct option options[] = {
 };
 
 /* The results of the four methods are the same: a set of HostStatus. */
-static const struct api_maintenance_status_result *result_of(const struct api_result *r)
+static enum status call(struct cluster *c, enum api_method method, const void *args, struct host_statuses *ret)
 {
-    static const struct api_maintenance_status_result none;
-    const void *all[] = { r->start_maintenance_result, r->drain_hosts_result, r->maintenance_status_result,
-                          r->end_maintenance_result };
-    for (unsigned i = 0; i < 4; i++)
-        if (all[i]) return all[i];
-    return &none;
+    struct api_response *r;
+    enum rpc_repeat repeat = method == API_METHOD_MAINTENANCE_STATUS ? RPC_REPEAT : RPC_ONCE;
+    enum status st = rpc_ask(c, method, args, repeat, &client.arena, &r);
+    if (st) return st;
+
+    const void *all[] = { r->result->start_maintenance_result, r->result->drain_hosts_result,
+                          r->result->maintenance_status_result, r->result->end_maintenance_result };
+    *ret = (struct host_statuses){ 0 };
+    for (unsigned i = 0; i < 4; i++) {
+        const struct api_maintenance_status_result *found = all[i];
+        if (found) *ret = (struct host_statuses){ found->statuses, found->n_statuses };
+    }
+    return STATUS_OK;
 }
 
 enum status maintenance_change(struct cluster *c, enum api_method method, struct hosts *hosts,
                                struct host_statuses *ret)
 {
     struct api_hosts h = { .has_host_names = true, .n_host_names = hosts->n, .host_names = hosts->v };
-    struct api_maintenance_status_args args = { &h };
-    struct api_response *r;
-    enum rpc_repeat repeat = method == API_METHOD_MAINTENANCE_STATUS ? RPC_REPEAT : RPC_ONCE;
-    enum status st = rpc_ask(c, method, &args, repeat, &client.arena, &r);
-    if (!st) *ret = (struct host_statuses){ result_of(r->result)->statuses, result_of(r->result)->n_statuses };
-    return st;
+    return call(c, method, &(struct api_maintenance_status_args){ &h }, ret);
 }
 
 static const struct api_sla_drain_hosts_args *drain_args(struct hosts *hosts, struct sla sla, int64_t timeout_secs)
@@ -44,7 +46,7 @@ static const struct api_sla_drain_hosts_args *drain_args(struct hosts *hosts, st
     struct api_sla_policy policy = { .percentage_sla_policy = &percentage };
     struct api_sla_drain_hosts_args args = { .hosts = &h, .default_sla_policy = &policy };
     THRIFT_SET(&args, timeout_secs, timeout_secs);
-    THRIFT_SET(&args, even_if_blocked, goes_ahead_if_blocked()); /* without it, a Thrift call goes ahead */
+    THRIFT_SET(&args, even_if_blocked, client.even_if_blocked); /* without it, a Thrift call goes ahead */
     return thrift_clone(&api_sla_drain_hosts_args_desc, &args, &client.arena);
 }
 
@@ -56,11 +58,7 @@ enum status maintenance_plan_drain(struct cluster *c, struct hosts *hosts, struc
 enum status maintenance_sla_drain(struct cluster *c, struct hosts *hosts, struct sla sla, int64_t timeout_secs,
                                   struct host_statuses *ret)
 {
-    struct api_response *r;
-    enum status st =
-        rpc_ask(c, API_METHOD_SLA_DRAIN_HOSTS, drain_args(hosts, sla, timeout_secs), RPC_ONCE, &client.arena, &r);
-    if (!st) *ret = (struct host_statuses){ result_of(r->result)->statuses, result_of(r->result)->n_statuses };
-    return st;
+    return call(c, API_METHOD_SLA_DRAIN_HOSTS, drain_args(hosts, sla, timeout_secs), ret);
 }
 
 enum status maintenance_find_tasks(struct cluster *c, const struct hosts *group, struct arena *a, struct tasks *ret)
@@ -103,7 +101,7 @@ void maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts)
     const struct api_pinned_instances_result *found = maintenance_find_pinned(c, hosts);
     for (uint32_t i = 0; i < found->n_instances; i++) {
         const struct api_pinned_instance *p = &found->instances[i];
-        bool waits = p->blocks_drain && !goes_ahead_if_blocked();
+        bool waits = p->blocks_drain && !client.even_if_blocked;
         const char *outcome = p->lacks_extra ? "and will be down while it moves" : "and will be down";
         const char *instance = arena_strf(&client.arena, "%s/%d", job_text(c->name, p->job), p->instance).p;
         const char *cure = "";
@@ -189,7 +187,7 @@ static void add_mode(struct table_out *t, struct buf *json, const struct node *m
     }
 }
 
-static enum status print_maintenance(const struct node *modes)
+static void print_maintenance(const struct node *modes)
 {
     struct table_out t = { 0 };
     struct buf json = { 0 };
@@ -205,24 +203,21 @@ static enum status print_maintenance(const struct node *modes)
     else
         table_print(&t);
     buf_release(&json);
-    table_out_release(&t);
-    return STATUS_OK;
 }
 
 /* The page does not say why drains are blocked. Its only object is that of the draining hosts. */
-static enum status explain_drains(struct cluster *c, const struct node *modes)
+static void explain_drains(struct cluster *c, const struct node *modes)
 {
     const struct node *draining = modes->first;
     while (draining && draining->kind != NODE_OBJECT) draining = draining->next;
-    if (!draining || !draining->first) return STATUS_OK;
+    if (!draining || !draining->first) return;
 
     struct hosts hosts = { ARENA_ARRAY(&client.arena, struct str, node_count(draining)), 0 };
     for (const struct node *h = draining->first; h; h = h->next) hosts.v[hosts.n++] = h->name;
 
     struct host_statuses statuses;
-    enum status st = maintenance_change(c, API_METHOD_MAINTENANCE_STATUS, &hosts, &statuses);
-    if (!st) maintenance_say_blocked(&statuses, NULL);
-    return st;
+    if (!maintenance_change(c, API_METHOD_MAINTENANCE_STATUS, &hosts, &statuses))
+        maintenance_say_blocked(&statuses, NULL);
 }
 
 /* All hosts in maintenance. */
@@ -235,9 +230,9 @@ static enum status show_all(void)
     if (st) return st;
     if (page.status != 200 || !page.root) return fail(STATUS_CRASH, "%s has no /maintenance endpoint.", c->url);
 
-    st = print_maintenance(page.root);
-    if (!st && !client.json) (void)explain_drains(c, page.root); /* the table needs no permission for the call */
-    return st;
+    print_maintenance(page.root);
+    if (!client.json) explain_drains(c, page.root); /* the table needs no permission for the call */
+    return STATUS_OK;
 }
 
 static enum status show(void)
@@ -296,7 +291,7 @@ static enum status sla_drain(void)
     struct host_statuses statuses;
     enum status st = hosts_given(&hosts);
     if (!st) st = admin_cluster(&c);
-    go_ahead_if_blocked(); /* as in Aurora */
+    client.even_if_blocked = true; /* as in Aurora */
     if (!st) st = maintenance_sla_drain(c, &hosts, (struct sla){ s.percentage, s.seconds }, s.timeout_secs, &statuses);
     if (st) return st;
     maintenance_warn_unknown(&hosts, &statuses);

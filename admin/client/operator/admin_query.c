@@ -5,20 +5,15 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
+#include "core/store/task_status.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-struct statuses {
-    bool any;
-    enum api_schedule_status v[32];
-    uint32_t n;
-};
-
 static bool parse_statuses(const char *text, void *to, struct buf *why)
 {
-    struct statuses *s = to;
-    *s = (struct statuses){ .any = true };
+    uint32_t *set = to;
+    *set = 0;
     for (const char *p = text; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL) {
         struct str name = { p, (uint32_t)strcspn(p, ",") };
         int32_t value;
@@ -28,7 +23,7 @@ static bool parse_statuses(const char *text, void *to, struct buf *why)
                 buf_addf(why, " %s", api_schedule_status_enum.names[i]);
             return false;
         }
-        if (s->n < 32) s->v[s->n++] = (enum api_schedule_status)value;
+        *set |= STATUS_BIT(value);
     }
     return true;
 }
@@ -42,10 +37,10 @@ static bool parse_instances(const char *text, void *to, struct buf *why)
 
 static struct {
     const char *role, *job, *format;
-    struct statuses statuses;
+    uint32_t statuses;
     struct job_key shards;
     bool force;
-} q = { .format = "%role%/%name%/%instanceId% %status%", .statuses = { .v = { API_SCHEDULE_STATUS_RUNNING }, .n = 1 } };
+} q = { .format = "%role%/%name%/%instanceId% %status%", .statuses = ST(RUNNING) };
 
 static const struct option query_options[] = {
     GROUP(admin_options),
@@ -72,8 +67,7 @@ static void shift_arguments(void)
 static enum status check_cost(void)
 {
     const char *why = !q.role ? "it names no role" : !q.job ? "it names no job" : NULL;
-    for (uint32_t i = 0; i < q.statuses.n; i++)
-        if (!status_is_active(q.statuses.v[i])) why = "it includes terminal tasks";
+    if (q.statuses & TASKS_TERMINAL) why = "it includes terminal tasks";
     return !why || q.force ? STATUS_OK : fail(STATUS_CRASH, "This query requires --force, because %s.", why);
 }
 
@@ -147,10 +141,8 @@ static int by_job_and_instance(const void *a, const void *b)
 
 static enum status print_tasks(const struct api_schedule_status_result *all)
 {
-    if (client.json) {
-        print_json(&api_schedule_status_result_desc, all ? all : &(struct api_schedule_status_result){ 0 });
-        return STATUS_OK;
-    }
+    if (client.json)
+        return print_json(&api_schedule_status_result_desc, all ? all : &(struct api_schedule_status_result){ 0 });
     if (!all || !all->n_tasks) say("No tasks match.");
     enum status st = STATUS_OK;
     for (uint32_t i = 0; all && i < all->n_tasks && !st; i++) st = print_task(&all->tasks[i]);
@@ -161,14 +153,11 @@ static enum status query(void)
 {
     struct cluster *c;
     shift_arguments();
-    struct api_task_query t = { .role = str_c(q.role),
-                                .job_name = str_c(q.job),
-                                .has_instance_ids = q.shards.has_instances,
-                                .n_instance_ids = q.shards.n_instances,
-                                .instance_ids = q.shards.instances,
-                                .has_statuses = true,
-                                .n_statuses = q.statuses.n,
-                                .statuses = q.statuses.v };
+    struct api_task_query t = tasks_in_states(q.statuses);
+    t.role = str_c(q.role);
+    t.job_name = str_c(q.job);
+    if (q.shards.has_instances) THRIFT_SET(&t, instance_ids, q.shards.instances);
+    t.n_instance_ids = q.shards.n_instances;
     struct api_get_tasks_status_args args = { &t };
     struct api_response *r;
     enum status st = admin_cluster(&c);
@@ -191,7 +180,7 @@ const struct verb admin_query = {
 
 static struct {
     const char *role, *environment;
-    struct statuses statuses;
+    uint32_t statuses;
     int limit;
 } p;
 
@@ -206,18 +195,15 @@ static const struct option prune_options[] = {
 
 static enum status prune(void)
 {
-    struct api_task_query t = { .role = str_c(p.role),
-                                .environment = str_c(p.environment),
-                                .has_statuses = p.statuses.any,
-                                .n_statuses = p.statuses.n,
-                                .statuses = p.statuses.v,
-                                .has_limit = p.limit > 0,
-                                .limit = p.limit };
+    struct api_task_query t = tasks_in_states(p.statuses);
+    t.has_statuses = p.statuses != 0;
+    t.role = str_c(p.role);
+    t.environment = str_c(p.environment);
+    if (p.limit > 0) THRIFT_SET(&t, limit, p.limit);
     struct api_prune_tasks_args args = { &t };
     struct api_response *r;
     enum status st = admin_ask(API_METHOD_PRUNE_TASKS, &args, RPC_ONCE, &r);
-    if (!st) printf("%s\n", client.json ? "{}" : "Tasks pruned.");
-    return st;
+    return st ? st : output_done("{}", "Tasks pruned.");
 }
 
 const struct verb admin_prune_tasks = {

@@ -1,4 +1,5 @@
 /* aurora_admin set_quota and increase_quota */
+#include "admin/client/lib/tasks.h"
 #include "admin/client/operator/admin.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
@@ -64,12 +65,11 @@ static enum status increase(void)
     struct api_response *r;
     enum status st = admin_ask(API_METHOD_GET_QUOTA, &args, RPC_REPEAT, &r);
     if (st) return st;
-    const struct api_resource_aggregate *old = r->result->get_quota_result ? r->result->get_quota_result->quota : NULL;
-    for (uint32_t i = 0; old && i < old->n_resources; i++) {
-        o.cpus += old->resources[i].num_cpus;
-        o.ram_mb += old->resources[i].ram_mb;
-        o.disk_mb += old->resources[i].disk_mb;
-    }
+    const struct api_get_quota_result *found = r->result->get_quota_result;
+    struct api_resource old = resources_sum(found ? found->quota : NULL);
+    o.cpus += old.num_cpus;
+    o.ram_mb += old.ram_mb;
+    o.disk_mb += old.disk_mb;
     return store();
 }
 

@@ -27,7 +27,7 @@ static enum status call_group(enum api_method method, const void *args, struct a
     if (!st) st = rpc_call(c, method, args, RPC_REPEAT, &client.arena, ret);
     if (st) return st;
     if ((*ret)->response_code != API_RESPONSE_CODE_OK) return STATUS_REFUSED;
-    if ((*ret)->result && (*ret)->result->replica_group) return STATUS_OK;
+    if ((*ret)->result->replica_group) return STATUS_OK;
     say("The scheduler's response has no replicas.");
     return STATUS_UNKNOWN;
 }
@@ -60,18 +60,14 @@ static enum status list_replicas(void)
     struct table_out table = { 0 };
     enum status st = fetch_group(&g);
     if (st) return st;
-    if (client.json) {
-        print_json(&api_replica_group_desc, g);
-        return STATUS_OK;
-    }
+    if (client.json) return print_json(&api_replica_group_desc, g);
 
     table_row(&table, "ID", "NAME", "STATE", "LEADS", "LAG", "FEATURES", NULL);
     for (uint32_t i = 0; i < g->n_replicas; i++) {
         const struct api_replica *r = &g->replicas[i];
         table_row(&table, one_line(r->id), r->name.n ? one_line(r->name) : "-",
                   enum_words(&api_replica_state_enum, r->state), r->leads ? "yes" : "no",
-                  r->has_lag ? arena_strf(&client.arena, "%lld", (long long)r->lag).p : "-",
-                  arena_strf(&client.arena, "%d", r->features).p, NULL);
+                  count_text(r->has_lag, r->lag), arena_strf(&client.arena, "%d", r->features).p, NULL);
     }
     for (int32_t i = 0; i < g->vacancies && i < 2 * LIMIT_LOG_QUORUM; i++)
         table_row(&table, "-", "-", "vacant", "no", "-", "-", NULL);
@@ -146,9 +142,10 @@ static enum status report_change(const char *done, const struct api_replica_grou
 
 /* ---- add ---- */
 
-/* A process that has just been restarted with an empty directory is still listed with its former id for a moment. So a
- * rejection is final only if the name still has the same id. */
-static enum status add_replica(void)
+/* Gives the newcomer a vote; with `old_id`, in place of that voter. A process that has just been restarted with an empty
+ * directory is still listed with its former id for a moment. So a rejection is final only if the name still has the same
+ * id. */
+static enum status admit_newcomer(const uint32_t *old_id)
 {
     const struct api_replica_group *before;
     struct api_response *r = NULL;
@@ -159,12 +156,25 @@ static enum status add_replica(void)
         st = find_replica(new_name, REPLICA_KIND_NEWCOMER, &before, &id);
         if (st) return st;
         if (r && id == rejected_id) return rpc_check(r);
-        st = call_group(API_METHOD_ADD_REPLICA, &(struct api_add_replica_args){ replica_id_text(id, &client.arena) },
-                        &r);
+
+        struct str newcomer = replica_id_text(id, &client.arena);
+        if (old_id)
+            st =
+                call_group(API_METHOD_REPLACE_REPLICA,
+                           &(struct api_replace_replica_args){ replica_id_text(*old_id, &client.arena), newcomer }, &r);
+        else
+            st = call_group(API_METHOD_ADD_REPLICA, &(struct api_add_replica_args){ newcomer }, &r);
     }
     if (st) return st;
-    const char *state = is_voter(before, id) ? "a voter already" : "a voter now";
-    return report_change(arena_strf(&client.arena, "%s is %s.", new_name, state).p, r->result->replica_group);
+
+    const char *done = is_voter(before, id) ? "is a voter already" : "is a voter now";
+    if (old_id) done = arena_strf(&client.arena, "has replaced %s, whose scheduler exits if it still runs", old_name).p;
+    return report_change(arena_strf(&client.arena, "%s %s.", new_name, done).p, r->result->replica_group);
+}
+
+static enum status add_replica(void)
+{
+    return admit_newcomer(NULL);
 }
 
 static const struct option add_options[] = {
@@ -224,28 +234,6 @@ const struct verb replica_remove = {
 
 /* ---- replace ---- */
 
-/* A rejection is final unless the newcomer has another id now (see add_replica()). */
-static enum status replace_with_retries(uint32_t old_id)
-{
-    struct api_response *r = NULL;
-    uint32_t new_id = 0;
-    enum status st = STATUS_REFUSED;
-    while (st == STATUS_REFUSED) {
-        const struct api_replica_group *g;
-        uint32_t rejected_id = new_id;
-        st = find_replica(new_name, REPLICA_KIND_NEWCOMER, &g, &new_id);
-        if (st) return st;
-        if (r && new_id == rejected_id) return rpc_check(r);
-        struct api_replace_replica_args args = { replica_id_text(old_id, &client.arena),
-                                                 replica_id_text(new_id, &client.arena) };
-        st = call_group(API_METHOD_REPLACE_REPLICA, &args, &r);
-    }
-    if (st) return st;
-    struct str done =
-        arena_strf(&client.arena, "%s has replaced %s, whose scheduler exits if it still runs.", new_name, old_name);
-    return report_change(done.p, r->result->replica_group);
-}
-
 static enum status replace_replica(void)
 {
     const struct api_replica_group *g;
@@ -263,7 +251,7 @@ static enum status replace_replica(void)
             arena_strf(&client.arena, "%s is a voter already, and no replica is named %s.", new_name, old_name).p, g);
 
     st = find_replica(old_name, REPLICA_KIND_VOTER, &g, &old_id);
-    return st ? st : replace_with_retries(old_id);
+    return st ? st : admit_newcomer(&old_id);
 }
 
 static const struct option replace_options[] = {

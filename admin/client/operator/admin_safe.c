@@ -19,7 +19,7 @@ static struct {
     bool one_group, list_jobs;
     const char *include, *include_file, *exclude, *exclude_file, *override_file;
     struct exception *exceptions;
-    uint32_t n_exceptions, cap;
+    uint32_t n_exceptions;
 } o = { .min_instances = 10 };
 
 static const struct option sla_options[] = {
@@ -121,7 +121,7 @@ static enum status read_exceptions(const char *path)
                       line);
         buf_release(&why);
         e.job = arena_str(&client.arena, str_c(job)).p;
-        ARRAY_GROW(o.exceptions, o.n_exceptions + 1, o.cap);
+        o.exceptions = client_grow(o.exceptions, o.n_exceptions, sizeof(e));
         o.exceptions[o.n_exceptions++] = e;
     }
     return st;

@@ -6,6 +6,7 @@
 #include "admin/client/lib/uptimes.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
+#include "core/store/task_status.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -59,18 +60,6 @@ bool parse_grouping(const char *text, void *to, struct buf *why)
 
 /* ---- tasks ---- */
 
-static enum status query(struct cluster *c, struct api_task_query *q, struct tasks *ret)
-{
-    struct tasks all;
-    enum status st = tasks_query(c, q, &client.arena, &all);
-    *ret = (struct tasks){ all.v, 0 };
-    for (uint32_t i = 0; i < all.n; i++) {
-        const struct api_assigned_task *a = all.v[i].assigned_task;
-        if (a && a->task && a->task->job && a->task->production && a->slave_host.n) ret->v[ret->n++] = all.v[i];
-    }
-    return st;
-}
-
 static struct api_job_key *job_of(const struct api_scheduled_task *t)
 {
     return t->assigned_task->task->job;
@@ -81,34 +70,34 @@ static int by_job(const void *a, const void *b)
     return thrift_compare(&api_job_key_desc, job_of(a), job_of(b));
 }
 
-static const enum api_schedule_status live[] = {
-    API_SCHEDULE_STATUS_KILLING,  API_SCHEDULE_STATUS_PREEMPTING,  API_SCHEDULE_STATUS_RESTARTING,
-    API_SCHEDULE_STATUS_DRAINING, API_SCHEDULE_STATUS_PARTITIONED, API_SCHEDULE_STATUS_RUNNING,
-};
+static enum status query(struct cluster *c, struct api_task_query *q, struct tasks *ret)
+{
+    struct tasks all;
+    enum status st = tasks_query(c, q, &client.arena, &all);
+    *ret = (struct tasks){ all.v, 0 };
+    for (uint32_t i = 0; i < all.n; i++) {
+        const struct api_assigned_task *a = all.v[i].assigned_task;
+        if (a && a->task && a->task->job && a->task->production && a->slave_host.n) ret->v[ret->n++] = all.v[i];
+    }
+    if (ret->n) qsort(ret->v, ret->n, sizeof(*ret->v), by_job);
+    return st;
+}
 
 /* All live tasks of production jobs; with hosts, of those that have tasks there. Sorted by job. */
 static enum status load_tasks(struct cluster *c, const struct hosts *hosts, struct tasks *ret)
 {
-    enum api_schedule_status statuses[sizeof(live) / sizeof(live[0])];
-    memcpy(statuses, live, sizeof(live));
-    struct api_task_query q = { .has_statuses = true,
-                                .n_statuses = sizeof(live) / sizeof(live[0]),
-                                .statuses = statuses };
+    struct api_task_query q = tasks_in_states(TASKS_STOPPING | ST(PARTITIONED) | ST(RUNNING));
     struct api_task_query there = q;
     there.has_slave_hosts = hosts->n != 0;
     there.n_slave_hosts = hosts->n;
     there.slave_hosts = hosts->v;
     enum status st = query(c, &there, ret);
-    if (st || !ret->n) return st;
-    qsort(ret->v, ret->n, sizeof(*ret->v), by_job);
-    if (!hosts->n) return STATUS_OK;
+    if (st || !ret->n || !hosts->n) return st;
     q.has_job_keys = true;
     q.job_keys = ARENA_ARRAY(&client.arena, struct api_job_key, ret->n);
     for (uint32_t i = 0; i < ret->n; i++)
         if (!i || by_job(&ret->v[i], &ret->v[i - 1]) != 0) q.job_keys[q.n_job_keys++] = *job_of(&ret->v[i]);
-    st = query(c, &q, ret);
-    if (ret->n) qsort(ret->v, ret->n, sizeof(*ret->v), by_job);
-    return st;
+    return query(c, &q, ret);
 }
 
 /* ---- where jobs are ---- */

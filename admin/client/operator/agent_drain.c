@@ -1,5 +1,4 @@
 /* aurora agent drain and activate */
-#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/consent.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/keys.h"
@@ -94,22 +93,17 @@ static void warn_of_unplaced(struct cluster *c, const struct tasks *moved)
     }
 }
 
-static void write_result(struct buf *out, const struct hosts *hosts, const char *state, uint32_t n_down)
-{
-    json_begin_object(out);
-    json_begin_array_field(out, "hosts");
-    for (uint32_t i = 0; i < hosts->n; i++) json_add_string_element(out, hosts->v[i]);
-    json_end_array(out);
-    json_add_string_field(out, "state", str_c(state));
-    json_add_int_field(out, "cannotMove", n_down);
-    json_end_object(out);
-}
-
 static void print_result(const struct hosts *hosts, const char *state, const char *words, uint32_t n_down)
 {
     struct buf out = { 0 };
     if (client.json) {
-        write_result(&out, hosts, state, n_down);
+        json_begin_object(&out);
+        json_begin_array_field(&out, "hosts");
+        for (uint32_t i = 0; i < hosts->n; i++) json_add_string_element(&out, hosts->v[i]);
+        json_end_array(&out);
+        json_add_string_field(&out, "state", str_c(state));
+        json_add_int_field(&out, "cannotMove", n_down);
+        json_end_object(&out);
     } else {
         for (uint32_t i = 0; i < hosts->n; i++) buf_addf(&out, "%s%s %s.", i ? "\n" : "", one_line(hosts->v[i]), words);
         if (n_down) buf_addf(&out, " %s cannot run until 'aurora agent activate'.", plural(n_down, "instance"));
@@ -140,7 +134,7 @@ static enum status drain(void)
     if (st) return st;
     if (!dry->plan) maintenance_warn_pinned(c, &hosts);
     rpc_print_warnings(dry);
-    if (only_plans()) {
+    if (client.dry_run) {
         plan_print_steps(dry->plan);
         const char *words =
             arena_strf(&client.arena, "would be drained, which stops %s in all", plural(moving.n, "task")).p;

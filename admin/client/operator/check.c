@@ -58,24 +58,14 @@ void check_add_finding(struct check *c, enum finding_level level, const char *ho
     buf_vaddf(&message, fmt, args);
     va_end(args);
 
+    const char *text = buf_take(&message, &client.arena).p;
     struct finding **at = &c->findings;
-    while (*at && strcmp((*at)->message, buf_cstr(&message)) != 0) at = &(*at)->next;
+    while (*at && strcmp((*at)->message, text) != 0) at = &(*at)->next;
     if (!*at) {
         *at = ARENA_NEW(&client.arena, struct finding);
-        **at = (struct finding){ level, .message = arena_str(&client.arena, str_c(buf_cstr(&message))).p };
+        **at = (struct finding){ level, .message = text };
     }
-    buf_release(&message);
-    if (!host) return;
-
-    /* The list doubles in the arena. */
-    struct texts *hosts = &(*at)->hosts;
-    if (hosts->n == hosts->cap) {
-        hosts->cap = 2 * hosts->cap + 1;
-        const char **more = ARENA_ARRAY(&client.arena, const char *, hosts->cap);
-        for (uint32_t i = 0; i < hosts->n; i++) more[i] = hosts->v[i];
-        hosts->v = more;
-    }
-    hosts->v[hosts->n++] = host;
+    if (host) texts_add(&(*at)->hosts, host);
 }
 
 enum finding_level check_level(const struct check *c)
@@ -179,7 +169,7 @@ static void find_in_backups(struct check *c)
     struct api_response *r;
     struct api_list_volumes_args all = { 0 };
     if (rpc_ask(c->cluster, API_METHOD_LIST_VOLUMES, &all, RPC_REPEAT, &client.arena, &r)) return;
-    if (!r->result || !r->result->volumes_result) return;
+    if (!r->result->volumes_result) return;
 
     struct texts ages = backup_ages(c->cluster, r->result->volumes_result);
     for (uint32_t i = 0; i < ages.n && i < MOST_SHOWN; i++)
@@ -189,6 +179,27 @@ static void find_in_backups(struct check *c)
 }
 
 /* ---- the subcommand ---- */
+
+static void check_cluster(struct check *c, const struct hosts *hosts)
+{
+    bool has_agents = check_read(c, hosts);
+    o.probes.has_chosen_hosts = hosts->n > 0;
+    if (has_agents && o.probe) check_probe(c, &o.probes);
+
+    /* A probe that has started ends the problem of an agent whose launches failed. */
+    if (c->n_schedulers) check_read_problems(c, hosts);
+    if (has_agents) {
+        find_in_agents(c);
+        find_in_access(c);
+        if (!hosts->n) find_in_backups(c);
+        if (!hosts->n) check_environments(c);
+        if (!o.probe)
+            check_add_finding(c, LEVEL_NOTE, NULL,
+                              "Only versions, flags and addresses were checked. --probe runs tasks, which also shows "
+                              "that agents reach the scheduler.");
+    }
+    check_print(c);
+}
 
 static enum status run(void)
 {
@@ -206,31 +217,12 @@ static enum status run(void)
     if (admin_cluster(&c.cluster) || hosts_read(host_options.list, host_options.file, &hosts))
         return (enum status)MONITOR_UNKNOWN;
 
-    if (o.may_stop) {
+    if (o.may_stop)
         check_may_stop(&c, o.may_stop);
-        return (enum status)statuses[check_level(&c)];
-    }
-    if (rollback_is_asked()) {
+    else if (rollback_is_asked())
         check_rollback(&c);
-        return (enum status)statuses[check_level(&c)];
-    }
-    bool has_agents = check_read(&c, &hosts);
-    o.probes.has_chosen_hosts = hosts.n > 0;
-    if (has_agents && o.probe) check_probe(&c, &o.probes);
-
-    /* A probe that has started ends the problem of an agent whose launches failed. */
-    if (c.n_schedulers) check_read_problems(&c, &hosts);
-    if (has_agents) {
-        find_in_agents(&c);
-        find_in_access(&c);
-        if (!hosts.n) find_in_backups(&c);
-        if (!hosts.n) check_environments(&c);
-        if (!o.probe)
-            check_add_finding(&c, LEVEL_NOTE, NULL,
-                              "Only versions, flags and addresses were checked. --probe runs tasks, which also shows "
-                              "that agents reach the scheduler.");
-    }
-    check_print(&c);
+    else
+        check_cluster(&c, &hosts);
     return (enum status)statuses[check_level(&c)];
 }
 

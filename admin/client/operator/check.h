@@ -67,7 +67,6 @@ struct check {
     struct check_scheduler *schedulers; /* the leader first */
     uint32_t n_schedulers;
     bool accepts_plain_logins; /* the leader requires a login, but not HTTPS */
-    const struct node *voters; /* of its report */
     const char *master_address, *master_version, *master_access;
     const char **features; /* their names; the first is that of any task */
     uint32_t n_features;
@@ -80,12 +79,6 @@ struct check {
 void check_add_finding(struct check *c, enum finding_level level, const char *host, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 enum finding_level check_level(const struct check *c);
-/* "" unless the field is a string. */
-const char *check_string(const struct node *object, const char *field);
-/* 0 without the field. */
-double check_number(const struct node *object, const char *field);
-/* The first element of the field, or NULL. */
-const struct node *check_first(const struct node *object, const char *field);
 
 /* Keeps only the agents on these hosts, if there are any. Returns false, after a finding, if the cluster cannot run
  * jobs or there is no report. */

@@ -6,23 +6,15 @@
 
 enum { MOST_SHOWN = 50 };
 
-/* NULL if the call fails. */
-static const struct api_result *ask(const struct check *c, enum api_method method, const void *args)
-{
-    struct api_response *r;
-    struct arena *a = &client.arena;
-    if (rpc_call(c->cluster, method, args, RPC_REPEAT, a, &r) || !r) return NULL;
-    return r->response_code == API_RESPONSE_CODE_OK ? r->result : NULL;
-}
-
 static void find_in_routes(struct check *c)
 {
-    const struct api_result *result = ask(c, API_METHOD_LIST_ROUTES, &(struct api_list_routes_args){ 0 });
-    if (!result || !result->routes_result) return;
+    const struct api_routes_result *all =
+        rpc_peek(c->cluster, API_METHOD_LIST_ROUTES, &(struct api_list_routes_args){ 0 }, RPC_REPEAT, &client.arena)
+            .routes_result;
 
     uint32_t n = 0;
-    for (uint32_t i = 0; i < result->routes_result->n_routes; i++) {
-        const struct api_route_status *r = &result->routes_result->routes[i];
+    for (uint32_t i = 0; all && i < all->n_routes; i++) {
+        const struct api_route_status *r = &all->routes[i];
         if (!r->job || !r->takes_from || ++n > MOST_SHOWN) continue;
         check_add_finding(c, LEVEL_NOTE, NULL, "environments: %s takes the requests for %.*s from %s.",
                           job_key_text(r->job, &client.arena).p, STR_ARG(r->url),
@@ -36,21 +28,21 @@ static void find_in_routes(struct check *c)
 /* A monitor's login may not, and each of its checks would count as a denied request. */
 static bool may_list_secrets(const struct check *c)
 {
-    const struct api_result *result = ask(c, API_METHOD_GET_LOGIN, &(struct api_get_login_args){ 0 });
-    for (uint32_t i = 0; result && result->login && i < result->login->n_methods; i++)
-        if (str_eq(result->login->methods[i], STR("listSecrets"))) return true;
-    return false;
+    const struct api_login *login =
+        rpc_peek(c->cluster, API_METHOD_GET_LOGIN, &(struct api_get_login_args){ 0 }, RPC_REPEAT, &client.arena).login;
+    return login && names_have(login->methods, login->n_methods, STR("listSecrets"));
 }
 
 static void find_in_secrets(struct check *c)
 {
     if (!may_list_secrets(c)) return;
-    const struct api_result *result = ask(c, API_METHOD_LIST_SECRETS, &(struct api_list_secrets_args){ 0 });
-    if (!result || !result->secrets_result) return;
+    struct api_list_secrets_args args = { 0 };
+    const struct api_secrets_result *all =
+        rpc_peek(c->cluster, API_METHOD_LIST_SECRETS, &args, RPC_REPEAT, &client.arena).secrets_result;
 
     uint32_t n = 0;
-    for (uint32_t i = 0; i < result->secrets_result->n_secrets; i++) {
-        const struct api_secret_summary *s = &result->secrets_result->secrets[i];
+    for (uint32_t i = 0; all && i < all->n_secrets; i++) {
+        const struct api_secret_summary *s = &all->secrets[i];
         if (!s->exposed_job || ++n > MOST_SHOWN) continue;
         check_add_finding(c, LEVEL_NOTE, NULL,
                           "environments: %s uses the secret %.*s/%.*s, which a token of another environment could "

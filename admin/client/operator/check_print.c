@@ -37,7 +37,6 @@ static void print_verdict(const struct check *c)
     else if (worst)
         add_one_line(&line, str_c(worst->message));
     print_buf(&line);
-    buf_release(&line);
 }
 
 static const char *or_unknown(const char *text)
@@ -120,7 +119,6 @@ static void print_finding(const struct check *c, const struct finding *f)
     else
         buf_adds(&line, buf_cstr(&text));
     print_buf(&line);
-    buf_release(&line);
     buf_release(&text);
 }
 
@@ -146,54 +144,41 @@ static void add_field(struct buf *out, const char *name, const char *value)
     if (value && *value) json_add_string_field(out, name, str_c(value));
 }
 
-/* Without a name, it begins an element. */
-static void begin(struct buf *out, const char *name, char bracket)
-{
-    if (name)
-        json_add_name(out, str_c(name));
-    else
-        json_add_separator(out);
-    buf_addc(out, bracket);
-}
-
 static void write_agent(struct buf *out, const struct check *c, const struct check_agent *a)
 {
-    begin(out, NULL, '{');
+    json_begin_object_element(out);
     add_field(out, "id", a->id);
     add_field(out, "host", a->host);
     add_field(out, "program", a->program);
     add_field(out, "version", a->version);
     add_field(out, "access", a->access);
-    begin(out, "features", '{');
+    json_begin_object_field(out, "features");
     for (uint32_t i = 0; i < c->n_features; i++) add_field(out, c->features[i], cell_state_names[a->cells[i].state]);
     buf_adds(out, "}}");
 }
 
 static void write_finding(struct buf *out, const struct finding *f)
 {
-    begin(out, NULL, '{');
+    json_begin_object_element(out);
     add_field(out, "level", level_name(f->level));
     add_field(out, "message", f->message);
-    begin(out, "hosts", '[');
-    for (uint32_t i = 0; i < f->hosts.n; i++) {
-        json_add_separator(out);
-        json_write_string(out, str_c(f->hosts.v[i]), JSON_PLAIN);
-    }
+    json_begin_array_field(out, "hosts");
+    for (uint32_t i = 0; i < f->hosts.n; i++) json_add_string_element(out, str_c(f->hosts.v[i]));
     buf_adds(out, "]}");
 }
 
 static void print_as_json(const struct check *c)
 {
     struct buf out = { 0 };
-    begin(&out, NULL, '{');
+    json_begin_object(&out);
     add_field(&out, "status", verdict_names[check_level(c)]);
-    begin(&out, "findings", '[');
+    json_begin_array_field(&out, "findings");
     for (const struct finding *f = c->findings; f; f = f->next) write_finding(&out, f);
     buf_addc(&out, ']');
 
-    begin(&out, "schedulers", '[');
+    json_begin_array_field(&out, "schedulers");
     for (uint32_t i = 0; i < c->n_schedulers; i++) {
-        begin(&out, NULL, '{');
+        json_begin_object_element(&out);
         add_field(&out, "address", c->schedulers[i].address);
         add_field(&out, "release", c->schedulers[i].release);
         add_field(&out, "access", c->schedulers[i].access);
@@ -201,17 +186,16 @@ static void print_as_json(const struct check *c)
     }
     buf_addc(&out, ']');
 
-    begin(&out, "master", '{');
+    json_begin_object_field(&out, "master");
     add_field(&out, "address", c->master_address);
     add_field(&out, "version", c->master_version);
     add_field(&out, "access", c->master_access);
     buf_addc(&out, '}');
 
-    begin(&out, "agents", '[');
+    json_begin_array_field(&out, "agents");
     for (uint32_t i = 0; i < c->n_agents; i++) write_agent(&out, c, &c->agents[i]);
     buf_adds(&out, "]}");
     print_buf(&out);
-    buf_release(&out);
 }
 
 void check_print(const struct check *c)

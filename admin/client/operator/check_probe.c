@@ -72,10 +72,9 @@ struct probing {
 
 static bool is_drained(const struct node *overview, const struct check_agent *agent)
 {
-    const struct node *agents = node_member(overview, "agents");
-    for (const struct node *n = agents ? agents->first : NULL; n; n = n->next)
-        if (strcmp(check_string(n, "host"), agent->host) == 0)
-            return str_has_prefix(str_c(check_string(n, "mode")), "DRAIN");
+    for (const struct node *n = member_first(overview, "agents"); n; n = n->next)
+        if (strcmp(member_string(n, "host").p, agent->host) == 0)
+            return str_has_prefix(member_string(n, "mode"), "DRAIN");
     return false;
 }
 
@@ -91,17 +90,6 @@ static const char *why_unfit(const struct probing *p, const struct node *overvie
     return NULL;
 }
 
-static const struct node *fetch_overview(struct cluster *c)
-{
-    struct buf page = { 0 };
-    long http;
-    const char *at, *why;
-    (void)rpc_get(c, "/api/v1/cluster", &page, &http);
-    struct str text = arena_str(&client.arena, str_c(buf_cstr(&page)));
-    buf_release(&page);
-    return node_parse(text, &client.arena, &at, &why);
-}
-
 static bool is_like_a_chosen_one(const struct probing *p, const struct check_agent *agent)
 {
     for (uint32_t i = 0; i < p->n_agents; i++)
@@ -113,7 +101,8 @@ static bool is_like_a_chosen_one(const struct probing *p, const struct check_age
 static void choose_agents(struct probing *p)
 {
     struct check *c = p->check;
-    const struct node *overview = fetch_overview(c->cluster);
+    struct rpc_page overview;
+    (void)rpc_get_page(c->cluster, "/api/v1/cluster", &client.arena, &overview);
     uint32_t most = p->options->has_chosen_hosts ? MAX_AGENTS : DEFAULT_AGENTS;
     bool *is_decided = ARENA_ARRAY(&client.arena, bool, c->n_agents);
 
@@ -123,7 +112,7 @@ static void choose_agents(struct probing *p)
             if (is_decided[i] || (round == 0 && is_like_a_chosen_one(p, agent))) continue;
             is_decided[i] = true;
 
-            const char *why = why_unfit(p, overview, agent);
+            const char *why = why_unfit(p, overview.root, agent);
             if (why)
                 check_add_finding(c, LEVEL_NOTE, agent->host, "Not probed: %s.", why);
             else
@@ -170,9 +159,7 @@ static struct str write_job_file(const struct probing *p, const struct probe_job
     }
     json_end_object(&out);
 
-    struct str file = arena_str(&client.arena, str_c(buf_cstr(&out)));
-    buf_release(&out);
-    return file;
+    return buf_take(&out, &client.arena);
 }
 
 static const struct probe_job *find_job(const char *feature)
@@ -231,9 +218,7 @@ static void take_result(struct check *c, const struct probe *probe, struct targe
 void check_probe(struct check *c, const struct probe_options *options)
 {
     /* A random name, so that any number of checks can run. */
-    uint32_t random;
-    if (getentropy(&random, sizeof(random)) != 0) abort();
-    struct probing p = { c, options, .prefix = arena_strf(&client.arena, "check-%08x", random).p };
+    struct probing p = { c, options, .prefix = arena_strf(&client.arena, "check-%.8s", client_random_id().p).p };
 
     choose_agents(&p);
     if (!p.n_agents) {

@@ -22,31 +22,11 @@ struct page {
 static struct page get_page(struct cluster *cluster, const char *path, long timeout_ms)
 {
     struct http_exchange x = { .cluster = cluster, .path = path, .timeout_ms = timeout_ms };
-    const char *at, *why;
     http_run(&x);
     struct page page = { .status = x.status, .is_untrusted = x.is_untrusted };
-    page.root = node_parse(arena_str(&client.arena, str_c(buf_cstr(&x.answer))), &client.arena, &at, &why);
-    page.error = arena_str(&client.arena, str_c(buf_cstr(&x.error))).p;
-    http_release(&x);
+    page.root = node_read(buf_take(&x.answer, &client.arena), &client.arena);
+    page.error = buf_take(&x.error, &client.arena).p;
     return page;
-}
-
-const char *check_string(const struct node *object, const char *field)
-{
-    const struct node *n = node_member(object, field);
-    return n && n->kind == NODE_STRING ? n->string.p : "";
-}
-
-double check_number(const struct node *object, const char *field)
-{
-    const struct node *n = node_member(object, field);
-    return n ? n->number : 0;
-}
-
-const struct node *check_first(const struct node *object, const char *field)
-{
-    const struct node *n = node_member(object, field);
-    return n ? n->first : NULL;
 }
 
 /* ---- the report ---- */
@@ -76,10 +56,10 @@ static struct page wait_for_report(struct check *c, const char *inquiry)
         if (is_late) break;
 
         if (page.status == 202) {
-            round = check_number(page.root, inquiry);
+            round = member_number(page.root, inquiry);
             wait_progress(&w);
         } else if (is_absent(page)) {
-            cluster_forget_url(c->cluster);
+            c->cluster->url = NULL;
         } else {
             break;
         }
@@ -91,7 +71,7 @@ static struct page wait_for_report(struct check *c, const char *inquiry)
 static const struct node *fetch_report(struct check *c, const char *inquiry)
 {
     struct page page = wait_for_report(c, inquiry);
-    if (page.status == 200 && node_member(page.root, "groups") && check_first(page.root, "features")) return page.root;
+    if (page.status == 200 && node_member(page.root, "groups") && member_first(page.root, "features")) return page.root;
 
     if (page.is_untrusted)
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "%s", page.error);
@@ -120,7 +100,7 @@ static const struct node *fetch_report(struct check *c, const char *inquiry)
 /* Reports the flags that one scheduler has and the other lacks. */
 static void compare_flags(struct check *c, const struct node *with, const struct node *without, const char *name)
 {
-    for (const struct node *off = check_first(without, "off"); off; off = off->next)
+    for (const struct node *off = member_first(without, "off"); off; off = off->next)
         if (off->kind == NODE_STRING && !node_member(node_member(with, "off"), off->name.p))
             check_add_finding(c, LEVEL_WARNING, NULL, "Scheduler %s lacks %s, which another one has.", name,
                               off->string.p);
@@ -132,9 +112,9 @@ static void read_other_scheduler(struct check *c, const char *origin, const stru
     other.url = origin;
     other.others = other.stand_in = NULL;
     struct page page = get_page(&other, "/release", OTHER_SCHEDULER_MS);
-    const char *release = page.status == 200 ? check_string(page.root, "release") : "";
-    c->schedulers[c->n_schedulers++] = (struct check_scheduler){ origin, release, check_string(page.root, "access"),
-                                                                 check_string(page.root, "configReferences") };
+    const char *release = page.status == 200 ? member_string(page.root, "release").p : "";
+    c->schedulers[c->n_schedulers++] = (struct check_scheduler){ origin, release, member_string(page.root, "access").p,
+                                                                 member_string(page.root, "configReferences").p };
 
     /* Only the leader's address may be open to clients. The count of voters tells whether a scheduler is down. */
     if (!*release && page.status != 404) {
@@ -154,18 +134,17 @@ static void read_schedulers(struct check *c, const struct node *report)
     const struct node *leader = node_member(report, "leader");
     c->schedulers = ARENA_ARRAY(&client.arena, struct check_scheduler, node_count(node_member(report, "others")) + 1);
     c->schedulers[c->n_schedulers++] =
-        (struct check_scheduler){ check_string(leader, "host"), check_string(leader, "release"),
-                                  check_string(leader, "access"), check_string(leader, "configReferences") };
+        (struct check_scheduler){ member_string(leader, "host").p, member_string(leader, "release").p,
+                                  member_string(leader, "access").p, member_string(leader, "configReferences").p };
 
     const char *scheme = cluster_scheme_of_others(c->cluster, node_member(report, "others"));
-    for (const struct node *other = check_first(report, "others"); other; other = other->next)
+    for (const struct node *other = member_first(report, "others"); other; other = other->next)
         if (str_has_prefix(other->string, scheme)) read_other_scheduler(c, other->string.p, leader);
 
-    const char *https = check_string(leader, "https");
+    const char *https = member_string(leader, "https").p;
     c->accepts_plain_logins =
         strcmp(c->schedulers[0].access, "closed") == 0 && *https && strcmp(https, "required") != 0;
-    c->voters = node_member(report, "voters");
-    if (strcmp(check_string(report, "backups"), "off") == 0)
+    if (strcmp(member_string(report, "backups").p, "off") == 0)
         check_add_finding(c, LEVEL_NOTE, NULL, "backups: off; the scheduler would need -backup_dir.");
 }
 
@@ -175,23 +154,23 @@ static void read_schedulers(struct check *c, const struct node *report)
 static bool read_master(struct check *c, const struct node *report)
 {
     const struct node *master = node_member(report, "master");
-    const char *problem = check_string(master, "problem");
-    c->master_address = check_string(master, "address");
-    c->master_version = check_string(master, "version");
-    c->master_access = check_string(master, "access");
+    const char *problem = member_string(master, "problem").p;
+    c->master_address = member_string(master, "address").p;
+    c->master_version = member_string(master, "version").p;
+    c->master_access = member_string(master, "access").p;
 
     if (!*c->master_address) {
         check_add_finding(c, LEVEL_CRITICAL, NULL, "The scheduler finds no Mesos master; check -mesos_master_address.");
         return false;
     }
-    if (check_number(report, "registered") == 0) {
+    if (member_number(report, "registered") == 0) {
         check_add_finding(
             c, LEVEL_CRITICAL, NULL, "The scheduler is not registered with the master %s. %s", c->master_address,
             *problem ? problem : "The master must reach it at LIBPROCESS_IP and LIBPROCESS_PORT; see both logs.");
         return false;
     }
 
-    bool lists_agents = check_number(master, "listsAgents") > 0;
+    bool lists_agents = member_number(master, "listsAgents") > 0;
     if (*problem)
         check_add_finding(c, lists_agents ? LEVEL_WARNING : LEVEL_UNKNOWN, NULL, "Master %s: %s", c->master_address,
                           problem);
@@ -205,32 +184,33 @@ static struct check_cell *read_cells(const struct check *c, const struct node *g
     struct check_cell *cells = ARENA_ARRAY(&client.arena, struct check_cell, c->n_features);
     for (uint32_t i = 0; i < c->n_features; i++) {
         const struct node *n = node_member(node_member(group, "features"), c->features[i]);
-        cells[i] = (struct check_cell){ CELL_UNKNOWN, check_string(n, "reason") };
+        cells[i] = (struct check_cell){ CELL_UNKNOWN, member_string(n, "reason").p };
         for (enum cell_state state = 0; state < N_CELL_STATES; state++)
-            if (strcmp(check_string(n, "state"), cell_state_names[state]) == 0) cells[i].state = state;
+            if (strcmp(member_string(n, "state").p, cell_state_names[state]) == 0) cells[i].state = state;
     }
     return cells;
 }
 
 static void read_group(struct check *c, const struct node *group, const struct hosts *only)
 {
-    struct check_agent agent = { .program = check_string(group, "program"),
-                                 .version = check_string(group, "version"),
-                                 .problem = check_string(group, "problem"),
-                                 .access = check_string(group, "access"),
-                                 .is_active = check_number(group, "active") > 0,
+    struct check_agent agent = { .program = member_string(group, "program").p,
+                                 .version = member_string(group, "version").p,
+                                 .problem = member_string(group, "problem").p,
+                                 .access = member_string(group, "access").p,
+                                 .is_active = member_number(group, "active") > 0,
                                  .cells = read_cells(c, group) };
-    for (const struct node *n = check_first(group, "agents"); n; n = n->next) {
-        agent.id = check_string(n, "id");
-        agent.host = check_string(n, "host");
-        agent.selector = node_member(n, "hostAttribute") ? check_string(n, "hostAttribute") : agent.host;
+    for (const struct node *n = member_first(group, "agents"); n; n = n->next) {
+        agent.id = member_string(n, "id").p;
+        agent.host = member_string(n, "host").p;
+        agent.selector = node_member(n, "hostAttribute") ? member_string(n, "hostAttribute").p : agent.host;
         agent.is_dedicated = node_member(n, "dedicated") != NULL;
         if (only->n && !hosts_have(only, str_c(agent.host))) continue;
 
+        c->agents = client_grow(c->agents, c->n_agents, sizeof(agent));
         c->agents[c->n_agents++] = agent;
-        const char *output = check_string(group, "output");
+        const char *output = member_string(group, "output").p;
         if (*output) check_add_finding(c, LEVEL_NOTE, agent.host, "output: %s; see docs/output.md.", output);
-        const char *exec_limit = check_string(group, "execLimit");
+        const char *exec_limit = member_string(group, "execLimit").p;
         if (*exec_limit) check_add_finding(c, LEVEL_NOTE, agent.host, "exec: a known limit: %s.", exec_limit);
     }
 }
@@ -238,14 +218,10 @@ static void read_group(struct check *c, const struct node *group, const struct h
 static void read_agents(struct check *c, const struct node *report, const struct hosts *only)
 {
     c->features = ARENA_ARRAY(&client.arena, const char *, node_count(node_member(report, "features")));
-    for (const struct node *n = check_first(report, "features"); n; n = n->next)
-        c->features[c->n_features++] = check_string(n, "name");
+    for (const struct node *n = member_first(report, "features"); n; n = n->next)
+        c->features[c->n_features++] = member_string(n, "name").p;
 
-    size_t n_agents = 0;
-    for (const struct node *group = check_first(report, "groups"); group; group = group->next)
-        n_agents += node_count(node_member(group, "agents"));
-    c->agents = ARENA_ARRAY(&client.arena, struct check_agent, n_agents);
-    for (const struct node *group = check_first(report, "groups"); group; group = group->next)
+    for (const struct node *group = member_first(report, "groups"); group; group = group->next)
         read_group(c, group, only);
 
     for (uint32_t i = 0; i < only->n; i++) {
@@ -263,24 +239,24 @@ static const char *with_subject(const struct node *n, const char *text)
     const struct node *job = node_member(n, "job");
     struct str line = str_c(text);
     if (job)
-        line = arena_strf(&client.arena, "%s/%s/%s: %s", check_string(job, "role"), check_string(job, "environment"),
-                          check_string(job, "name"), text);
+        line = arena_strf(&client.arena, "%s/%s/%s: %s", member_string(job, "role").p,
+                          member_string(job, "environment").p, member_string(job, "name").p, text);
     if (node_member(n, "scheduler"))
-        line = arena_strf(&client.arena, "Scheduler %s: %s", check_string(n, "scheduler"), text);
+        line = arena_strf(&client.arena, "Scheduler %s: %s", member_string(n, "scheduler").p, text);
     return line.p;
 }
 
 static void read_problem(struct check *c, const struct node *problem, const struct hosts *only)
 {
     /* A script may check one host while that is drained, or while others have problems. */
-    const char *host = check_string(problem, "host");
-    bool is_about_voters = strcmp(check_string(problem, "kind"), "scheduler_missing") == 0;
+    const char *host = member_string(problem, "host").p;
+    bool is_about_voters = strcmp(member_string(problem, "kind").p, "scheduler_missing") == 0;
     if (only->n && !is_about_voters && !hosts_have(only, str_c(host))) return;
 
     enum finding_level level = LEVEL_NOTE;
-    if (strcmp(check_string(problem, "level"), "WARNING") == 0) level = LEVEL_WARNING;
-    if (strcmp(check_string(problem, "level"), "CRITICAL") == 0) level = LEVEL_CRITICAL;
-    check_add_finding(c, level, *host ? host : NULL, "%s", with_subject(problem, check_string(problem, "reason")));
+    if (strcmp(member_string(problem, "level").p, "WARNING") == 0) level = LEVEL_WARNING;
+    if (strcmp(member_string(problem, "level").p, "CRITICAL") == 0) level = LEVEL_CRITICAL;
+    check_add_finding(c, level, *host ? host : NULL, "%s", with_subject(problem, member_string(problem, "reason").p));
 }
 
 void check_read_problems(struct check *c, const struct hosts *only)
@@ -290,14 +266,14 @@ void check_read_problems(struct check *c, const struct hosts *only)
     if (!status)
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "The leader's problems cannot be read (HTTP status %ld).",
                           page.status);
-    for (const struct node *n = check_first(status, "problems"); n; n = n->next) read_problem(c, n, only);
+    for (const struct node *n = member_first(status, "problems"); n; n = n->next) read_problem(c, n, only);
     if (only->n) return;
 
-    if (check_number(status, "omittedProblems") > 0)
-        check_add_finding(c, LEVEL_NOTE, NULL, "Further problems: %.0f.", check_number(status, "omittedProblems"));
-    for (const struct node *n = check_first(status, "notices"); n; n = n->next)
-        check_add_finding(c, check_number(n, "isWarning") > 0 ? LEVEL_WARNING : LEVEL_NOTE, NULL, "%s",
-                          with_subject(n, check_string(n, "message")));
+    if (member_number(status, "omittedProblems") > 0)
+        check_add_finding(c, LEVEL_NOTE, NULL, "Further problems: %.0f.", member_number(status, "omittedProblems"));
+    for (const struct node *n = member_first(status, "notices"); n; n = n->next)
+        check_add_finding(c, member_number(n, "isWarning") > 0 ? LEVEL_WARNING : LEVEL_NOTE, NULL, "%s",
+                          with_subject(n, member_string(n, "message").p));
 }
 
 bool check_finds_leader(struct check *c)
@@ -326,7 +302,7 @@ const struct node *check_read_servers(struct check *c)
 
 void check_zookeeper_repair(struct check *c, const struct node *report)
 {
-    if (check_number(report, "zookeeperNeedsRepair") > 0)
+    if (member_number(report, "zookeeperNeedsRepair") > 0)
         check_add_finding(c, LEVEL_NOTE, NULL,
                           "ZooKeeper needs a repair: its lines server.N have names instead of addresses, so a server "
                           "may not rejoin after a reboot. Run 'sudo aurora-setup upgrade'.");
@@ -344,12 +320,9 @@ bool check_read(struct check *c, const struct hosts *only)
     read_agents(c, report, only);
     if (c->n_agents) return true;
 
-    /* The cluster may well have others. */
-    if (only->n) {
-        check_add_finding(c, LEVEL_CRITICAL, NULL, "No agent matches --hosts.");
-        return false;
-    }
-
-    check_add_finding(c, LEVEL_CRITICAL, NULL, "There is no agent to run a task. Start one, or see its log.");
+    /* With --hosts, the cluster may well have others. */
+    check_add_finding(c, LEVEL_CRITICAL, NULL, "%s",
+                      only->n ? "No agent matches --hosts."
+                              : "There is no agent to run a task. Start one, or see its log.");
     return false;
 }

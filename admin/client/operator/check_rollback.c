@@ -42,7 +42,7 @@ static struct api_result ask(struct check *c, enum api_method method, const void
     has_failed_call = rpc_ask(c->cluster, method, args, RPC_REPEAT, &client.arena, &r) != STATUS_OK;
     if (has_failed_call)
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "The scheduler's state could not be read.");
-    else if (r->result)
+    else
         return *(known[method] = r->result);
     return (struct api_result){ 0 };
 }
@@ -53,8 +53,7 @@ static bool may_list(struct check *c, enum api_method method, const char *things
 {
     const struct api_login *login = ask(c, API_METHOD_GET_LOGIN, &(struct api_get_login_args){ 0 }).login;
     if (!login) return false;
-    for (uint32_t i = 0; i < login->n_methods; i++)
-        if (str_eq(login->methods[i], str_c(api_methods[method].name))) return true;
+    if (names_have(login->methods, login->n_methods, str_c(api_methods[method].name))) return true;
     check_add_finding(c, LEVEL_UNKNOWN, NULL, "%s would be lost, if there are any. You may not list them.", things);
     return false;
 }
@@ -100,10 +99,8 @@ static void find_in_secrets(struct check *c)
     }
 }
 
-static void find_in_volumes(struct check *c)
+static void find_in_volumes(struct check *c, const struct api_volumes_result *all)
 {
-    const struct api_volumes_result *all =
-        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
     for (uint32_t i = 0; all && i < all->n_volumes; i++) {
         const struct api_persistent_volume *v = &all->volumes[i];
         const char *job = job_text(c->cluster->name, v->job);
@@ -120,10 +117,8 @@ static void find_in_volumes(struct check *c)
     }
 }
 
-static void find_in_transfers(struct check *c)
+static void find_in_transfers(struct check *c, const struct api_volumes_result *all)
 {
-    const struct api_volumes_result *all =
-        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
     for (uint32_t i = 0; all && i < all->n_transfers; i++)
         if (!transfer_has_ended(&all->transfers[i]))
             check_add_finding(c, LEVEL_WARNING, NULL, "The transfer of the volume of %s would fail.",
@@ -140,10 +135,8 @@ static void find_in_transfers(struct check *c)
     }
 }
 
-static void find_in_copies(struct check *c)
+static void find_in_copies(struct check *c, const struct api_volumes_result *all)
 {
-    const struct api_volumes_result *all =
-        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
     for (uint32_t i = 0; all && all->offsite && i < all->offsite->n_items; i++) {
         const struct api_offsite_item *item = &all->offsite->items[i];
         if (item->job && item->dump)
@@ -369,14 +362,16 @@ static void find_losses_under_java(struct check *c)
 {
     find_in_log(c);
     find_in_access(c);
-    find_in_volumes(c);
-    find_in_transfers(c);
+    const struct api_volumes_result *volumes =
+        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
+    find_in_volumes(c, volumes);
+    find_in_transfers(c, volumes);
     find_in_secrets(c);
     find_in_tokens(c);
     find_in_applications(c);
     find_in_jobs(c);
     find_in_updates(c);
-    find_in_copies(c);
+    find_in_copies(c, volumes);
     find_in_deleted_secrets(c);
     find_callers_by_name(c);
     check_add_finding(c, LEVEL_NOTE, NULL, "The outcomes of pruned runs would be lost.");

@@ -35,7 +35,7 @@ static const char *const name_fields[] = { "server", "host", "ip", NULL };
 static bool has_member(const struct server *s, const struct node *member)
 {
     for (const char *const *field = name_fields; *field; field++)
-        if (has_name(s, check_string(member, *field))) return true;
+        if (has_name(s, member_string(member, *field).p)) return true;
     return false;
 }
 
@@ -43,7 +43,7 @@ static void learn_names(struct server *s, const struct node *member)
 {
     s->is_known = true;
     for (const char *const *field = name_fields; *field; field++) {
-        const char *name = check_string(member, *field);
+        const char *name = member_string(member, *field).p;
         if (*name && !has_name(s, name) && s->n_names < MAX_NAMES) s->names[s->n_names++] = name;
     }
 }
@@ -57,8 +57,8 @@ static struct server find_server(const struct node *report, const char *given)
 
     for (uint32_t n_before = 0; n_before < s.n_names;) {
         n_before = s.n_names;
-        for (const struct node *group = check_first(report, "servers"); group; group = group->next)
-            for (const struct node *member = check_first(group, "members"); member; member = member->next)
+        for (const struct node *group = member_first(report, "servers"); group; group = group->next)
+            for (const struct node *member = member_first(group, "members"); member; member = member->next)
                 if (has_member(&s, member)) learn_names(&s, member);
     }
     return s;
@@ -66,16 +66,17 @@ static struct server find_server(const struct node *report, const char *given)
 
 static void judge_group(struct check *c, const struct server *s, const struct node *group)
 {
-    const char *name = check_string(group, "group"), *absent = "";
-    unsigned size = (unsigned)check_number(group, "size"), quorum = size / 2 + 1, n_left = 0, n_here = 0;
-    for (const struct node *member = check_first(group, "members"); member; member = member->next) {
+    const char *name = member_string(group, "group").p, *absent = "";
+    unsigned size = (unsigned)member_number(group, "size"), quorum = size / 2 + 1, n_left = 0, n_here = 0;
+    for (const struct node *member = member_first(group, "members"); member; member = member->next) {
         if (has_member(s, member))
             n_here++;
-        else if (strcmp(check_string(member, "state"), "up") == 0)
+        else if (strcmp(member_string(member, "state").p, "up") == 0)
             n_left++;
         else
             absent =
-                arena_strf(&client.arena, "%s The one on %s does not vote.", absent, check_string(member, "server")).p;
+                arena_strf(&client.arena, "%s The one on %s does not vote.", absent, member_string(member, "server").p)
+                    .p;
     }
 
     /* A working group loses nothing with a server that has none of its members. */
@@ -134,7 +135,7 @@ static void judge_pinned_instances(struct check *c, const struct server *s)
 
     struct api_response *r;
     struct api_get_pinned_instances_args args = { .has_hosts = true, .n_hosts = s->n_names, .hosts = hosts };
-    if (rpc_ask(c->cluster, API_METHOD_GET_PINNED_INSTANCES, &args, RPC_REPEAT, &client.arena, &r) || !r->result ||
+    if (rpc_ask(c->cluster, API_METHOD_GET_PINNED_INSTANCES, &args, RPC_REPEAT, &client.arena, &r) ||
         !r->result->pinned_instances_result) {
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "instances: those that can run nowhere else cannot be read.");
         return;
@@ -153,7 +154,7 @@ static void judge_volumes(struct check *c, const struct server *s)
 {
     struct api_response *r;
     struct api_list_volumes_args everything = { 0 };
-    if (rpc_ask(c->cluster, API_METHOD_LIST_VOLUMES, &everything, RPC_REPEAT, &client.arena, &r) || !r->result ||
+    if (rpc_ask(c->cluster, API_METHOD_LIST_VOLUMES, &everything, RPC_REPEAT, &client.arena, &r) ||
         !r->result->volumes_result) {
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "volumes: their list cannot be read.");
         return;
@@ -171,7 +172,7 @@ static void judge_volumes(struct check *c, const struct server *s)
 
 static void judge_server(struct check *c, const struct node *report, const char *given)
 {
-    if (check_number(report, "registered") == 0) {
+    if (member_number(report, "registered") == 0) {
         check_add_finding(c, LEVEL_CRITICAL, NULL, "masters: the leader is not connected to one.");
         return;
     }
@@ -185,7 +186,7 @@ static void judge_server(struct check *c, const struct node *report, const char 
                           given);
         return;
     }
-    for (const struct node *group = check_first(report, "servers"); group; group = group->next)
+    for (const struct node *group = member_first(report, "servers"); group; group = group->next)
         judge_group(c, &s, group);
 
     for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++) {

@@ -128,8 +128,7 @@ static enum status show_status(void)
         json_add_int_field(&out, "agents", node_count(o.agents));
         json_add_raw_field(&out, "replicas", "%.*s", STR_ARG(o.replicas->source));
         json_end_object(&out);
-        print_buf(&out);
-        return STATUS_OK;
+        return print_buf(&out);
     }
     int n_absent = 0;
     for (const struct node *a = o.agents->first; a; a = a->next) n_absent += member_number(a, "active") <= 0;
@@ -216,8 +215,7 @@ static enum status list_agents(void)
         json_end_object(&out);
     }
     json_end_array(&out);
-    print_buf(&out);
-    return STATUS_OK;
+    return print_buf(&out);
 }
 
 const struct verb agent_list = {

@@ -9,12 +9,10 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 enum {
@@ -276,10 +274,6 @@ static bool remove_all(struct runner *r)
 
 static _Noreturn void run_child(struct runner *r, int parent)
 {
-    setsid();
-    static const int signals[] = { SIGINT, SIGTERM, SIGHUP, SIGPIPE };
-    for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++) (void)signal(signals[i], SIG_IGN);
-    http_forget_connections();
     rpc_skip_warnings();
 
     /* A monitor waits for the end of the output. */
@@ -290,34 +284,15 @@ static _Noreturn void run_child(struct runner *r, int parent)
     _exit(0);
 }
 
-static struct {
-    pid_t pid;
-    int socket;
-} child;
-
-/* A second signal ends only the wait. */
-static void on_signal(int number)
-{
-    static const char text[] = "\nInterrupted. Removing the probes.\n";
-    sigset_t none;
-    (void)signal(number, SIG_DFL);
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-    (void)!write(STDERR_FILENO, text, sizeof(text) - 1);
-    close(child.socket);
-    waitpid(child.pid, NULL, 0);
-    _exit(STATUS_SIGNAL_BASE + number);
-}
-
 /* Returns REPORT_PROGRESS if the child falls silent first, as it does while the scheduler is away. */
-static enum report await_verdict(void)
+static enum report await_verdict(int child)
 {
     uint8_t byte = REPORT_PROGRESS;
     while (byte == REPORT_PROGRESS) {
-        int n = poll(&(struct pollfd){ .fd = child.socket, .events = POLLIN }, 1, PATIENCE_MS);
+        int n = poll(&(struct pollfd){ .fd = child, .events = POLLIN }, 1, PATIENCE_MS);
         if (n < 0 && errno == EINTR) continue;
         if (n <= 0) return REPORT_PROGRESS;
-        if (read(child.socket, &byte, 1) != 1) return REPORT_FAILURE;
+        if (read(child, &byte, 1) != 1) return REPORT_FAILURE;
     }
     return (enum report)byte;
 }
@@ -332,27 +307,16 @@ struct probe *probes_new(uint32_t n)
 
 enum probes_end probes_run(struct cluster *c, struct probe *probes, uint32_t n, int64_t timeout_ms)
 {
-    int ends[2];
-    (void)fflush(stdout);
-    child.pid = socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 ? fork() : -1;
-    if (child.pid < 0) {
-        say("Cannot start a process: %s", strerror(errno));
-        return PROBES_BROKEN;
-    }
-    if (child.pid == 0) {
-        close(ends[0]);
-        run_child(&(struct runner){ c, probes, probes + n, .timeout_ms = timeout_ms }, ends[1]);
-    }
-    close(ends[1]);
-    child.socket = ends[0];
-    proxy_catch_signal(SIGINT, on_signal);
-    proxy_catch_signal(SIGTERM, on_signal);
+    int child;
+    pid_t pid = keeper_fork("\nInterrupted. Removing the probes.\n", &child);
+    if (pid < 0) return PROBES_BROKEN;
+    if (pid == 0) run_child(&(struct runner){ c, probes, probes + n, .timeout_ms = timeout_ms }, child);
 
-    enum report probing = await_verdict();
-    shutdown(child.socket, SHUT_WR);
+    enum report probing = await_verdict(child);
+    shutdown(child, SHUT_WR);
     if (probing == REPORT_PROGRESS) return PROBES_BROKEN;
 
-    enum report removal = await_verdict();
+    enum report removal = await_verdict(child);
     if (probing != REPORT_SUCCESS) return PROBES_BROKEN;
     return removal == REPORT_SUCCESS ? PROBES_DONE : PROBES_NOT_REMOVED;
 }

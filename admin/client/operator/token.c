@@ -117,8 +117,7 @@ static void print_value(const struct api_token *t, struct str value)
     if (client.json) {
         json_begin_object(&out);
         json_add_string_field(&out, "value", value);
-        json_add_name(&out, STR("token"));
-        json_write(&out, &api_token_desc, t, JSON_PLAIN);
+        add_json_field(&out, "token", &api_token_desc, t);
         json_end_object(&out);
     } else {
         buf_add_str(&out, value);

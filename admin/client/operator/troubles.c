@@ -143,12 +143,10 @@ static void print_list(const struct report *o)
 /* This is no problem, since some data needs no backup. A user who may not list all volumes is told nothing. */
 static void print_data_without_backup(struct cluster *c)
 {
-    struct api_response *r;
-    struct api_list_volumes_args all = { 0 };
-    if (rpc_call(c, API_METHOD_LIST_VOLUMES, &all, RPC_ONCE, &client.arena, &r)) return;
-    if (!r->result || !r->result->volumes_result) return;
-
-    const char *sentence = backup_lacking_in_production(c, r->result->volumes_result);
+    const struct api_volumes_result *all =
+        rpc_peek(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }, RPC_ONCE, &client.arena)
+            .volumes_result;
+    const char *sentence = all ? backup_lacking_in_production(c, all) : NULL;
     if (sentence) printf("\n%s\n", sentence);
 }
 

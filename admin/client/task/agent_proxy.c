@@ -10,6 +10,9 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 enum {
     STATUS_NOT_FOUND = 127,
@@ -90,7 +93,7 @@ static bool on_piece(struct str piece, void *transfer)
 {
     struct transfer *t = transfer;
     struct download *d = t->d;
-    if (!d->on_data(piece, d->arg)) t->stopped = STATUS_CRASH;
+    if (d->on_data ? !d->on_data(piece, d->arg) : !proxy_print_output(false, piece)) t->stopped = STATUS_CRASH;
     d->offset += piece.n;
     return !t->stopped;
 }
@@ -127,7 +130,7 @@ enum status proxy_download(struct download *d)
         bool is_transient = !x.status || x.status == 429 || x.status == 503;
         failures = d->offset > from ? 0 : failures + 1;
         bool knows_offset = !d->skips_gaps || d->offset == from;
-        if (is_transient) cluster_forget_url(d->cluster);
+        if (is_transient) d->cluster->url = NULL;
         if (t.stopped)
             st = t.stopped;
         else if (read_gap(&x, &a, &d->gap))
@@ -162,6 +165,56 @@ void proxy_hint_at_shell(enum status status, const struct texts *words)
 void proxy_catch_signal(int number, void (*handler)(int))
 {
     if (signal(number, handler) == SIG_IGN) (void)signal(number, SIG_IGN);
+}
+
+static struct {
+    pid_t pid;
+    int socket;
+    const char *interrupted;
+} keeper = { .socket = -1 };
+
+void keeper_await(void)
+{
+    if (keeper.socket < 0) return;
+    close(keeper.socket);
+    keeper.socket = -1;
+    waitpid(keeper.pid, NULL, 0);
+}
+
+/* A second signal ends only the wait. */
+static void on_signal(int number)
+{
+    sigset_t none;
+    (void)signal(number, SIG_DFL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    (void)!write(STDERR_FILENO, keeper.interrupted, strlen(keeper.interrupted));
+    keeper_await();
+    _exit(STATUS_SIGNAL_BASE + number);
+}
+
+pid_t keeper_fork(const char *interrupted, int *ret_socket)
+{
+    keeper.interrupted = interrupted;
+    proxy_catch_signal(SIGINT, on_signal);
+    proxy_catch_signal(SIGTERM, on_signal);
+
+    int ends[2];
+    (void)fflush(stdout);
+    keeper.pid = socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 ? fork() : -1;
+    if (keeper.pid < 0) {
+        say("Cannot start a process: %s", strerror(errno));
+        return -1;
+    }
+    close(ends[keeper.pid > 0]);
+    *ret_socket = keeper.socket = ends[keeper.pid == 0];
+    if (keeper.pid > 0) return keeper.pid;
+
+    setsid();
+    static const int signals[] = { SIGINT, SIGTERM, SIGHUP, SIGPIPE };
+    for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++) (void)signal(signals[i], SIG_IGN);
+    http_forget_connections();
+    return 0;
 }
 
 bool proxy_print_output(bool is_stderr, struct str data)

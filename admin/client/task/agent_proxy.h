@@ -5,6 +5,8 @@
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/tasks.h"
 
+#include <sys/types.h>
+
 /* A command that a signal has ended has this exit status plus the signal's number, as in a shell. */
 enum { STATUS_SIGNAL_BASE = 128 };
 
@@ -31,7 +33,7 @@ struct download {
     struct str task_id;
     const char *sidecar, *file;
     int64_t offset; /* of the next byte; advances */
-    /* Gets the bytes unchanged. Returns false, after printing why, to stop. */
+    /* Gets the bytes unchanged. Returns false, after printing why, to stop. NULL: they go to standard output. */
     bool (*on_data)(struct str data, void *arg);
     void *arg;
     bool quiet; /* an error of the scheduler or the agent is not printed */
@@ -51,6 +53,12 @@ enum status proxy_download(struct download *d);
 enum status proxy_check_words(const struct verb *v, const struct texts *words);
 /* After the status for "not found", explains that a single word with shell syntax needs `sh -c`. */
 void proxy_hint_at_shell(enum status status, const struct texts *words);
+/* Starts a process in a session of its own, which ignores the signals that end this one, and so can clean up after it.
+ * Returns as fork() does; both processes get their end of a socket. Upon SIGINT and SIGTERM, this process prints
+ * `interrupted`, calls keeper_await(), and exits. */
+pid_t keeper_fork(const char *interrupted, int *ret_socket);
+/* Closes the socket, and waits for the keeper's exit. Does nothing if there is no keeper. */
+void keeper_await(void);
 /* Installs the handler, unless the signal is ignored, as under nohup. */
 void proxy_catch_signal(int number, void (*handler)(int));
 

@@ -11,6 +11,7 @@
 #include "admin/client/task/merge.h"
 #include "core/base/alloc.h"
 #include "core/base/limits.h"
+#include "core/base/order.h"
 #include "core/base/quantity.h"
 #include "core/json/write.h"
 #include "core/thrift/job_key.h"
@@ -95,7 +96,7 @@ struct job_files {
 
 static struct {
     struct job_files *v;
-    uint32_t n, cap;
+    uint32_t n;
     bool is_following; /* a job that is added now is new, so all its output is */
     bool is_busy;      /* in this round, a file had more than one piece */
     uint32_t n_cut;    /* files of which only the end was printed, without the user's asking for that */
@@ -310,11 +311,6 @@ static enum status add_latest(struct look *l, const struct api_scheduled_task *r
     return add_task(l, &runs[i], was_removed(files, runs));
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-    return str_cmp(*(const struct str *)a, *(const struct str *)b);
-}
-
 /* Adds every task of one instance that has run since the last look, oldest first, however briefly it ran. Also the
  * known ones, because Thermos creates files whenever it starts or restarts a process. */
 static enum status add_attempts(struct look *l, const struct api_scheduled_task *runs, uint32_t n)
@@ -324,7 +320,7 @@ static enum status add_attempts(struct look *l, const struct api_scheduled_task 
     while (n-- > 0 && !st) {
         const struct api_assigned_task *task = runs[n].assigned_task;
         if (!task_has_sandbox(&runs[n]) ||
-            (files->n_past && bsearch(&task->task_id, files->past, files->n_past, sizeof(*files->past), compare_ids)))
+            (files->n_past && bsearch(&task->task_id, files->past, files->n_past, sizeof(*files->past), compare_str)))
             continue;
         st = add_task(l, &runs[n],
                       runs[n].status == API_SCHEDULE_STATUS_LOST || runs[n].status == API_SCHEDULE_STATUS_KILLED);
@@ -345,10 +341,10 @@ static void note_past_tasks(struct job_files *files, const struct tasks *tasks)
     }
 
     size_t n_active = tasks->n - files->n_past;
-    qsort(files->past, files->n_past, sizeof(*files->past), compare_ids);
-    qsort(active, n_active, sizeof(*active), compare_ids);
+    qsort(files->past, files->n_past, sizeof(*files->past), compare_str);
+    qsort(active, n_active, sizeof(*active), compare_str);
     for (uint32_t i = 0; i < files->n; i++)
-        files->v[i].ending = !bsearch(&files->v[i].task_id, active, n_active, sizeof(*active), compare_ids);
+        files->v[i].ending = !bsearch(&files->v[i].task_id, active, n_active, sizeof(*active), compare_str);
 }
 
 static bool reads_time_range(void)
@@ -527,7 +523,7 @@ void logs_add_job(const struct job_key *key, struct cluster *cluster, enum log_s
     files.key.job = *(struct api_job_key *)thrift_clone(&api_job_key_desc, &key->job, &client.arena);
     if (!key->text) files.key.text = job_text(cluster->name, &key->job);
     files.subject = source == LOG_ONLY_KEY ? "" : arena_strf(&client.arena, "%s: ", files.key.text).p;
-    ARRAY_GROW(jobs.v, jobs.n + 1, jobs.cap);
+    jobs.v = client_grow(jobs.v, jobs.n, sizeof(files));
     jobs.v[jobs.n++] = files;
 }
 
@@ -648,6 +644,5 @@ enum status logs_run(const struct log_selector *selector)
     if (!st) st = read_first();
     if (!st && log_options.follow) st = follow(selector);
     for (uint32_t i = 0; i < jobs.n; i++) st = close_job(&jobs.v[i], st);
-    free(jobs.v);
     return st;
 }

@@ -1,11 +1,11 @@
 #include "admin/client/task/one_off_job.h"
 
-#include "admin/client/compose/item.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
+#include "admin/client/task/agent_proxy.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
@@ -14,10 +14,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 /* The client enforces --timeout. The job's own limit is for a client whose machine has gone. */
@@ -82,28 +79,20 @@ static bool is_assigned(const struct texts *assignments, uint32_t first, struct 
     return false;
 }
 
-static void start_entry(struct buf *entries, struct str name)
-{
-    if (entries->len) buf_addc(entries, ',');
-    text_json_string(entries, name, false);
-    buf_addc(entries, ':');
-}
-
 /* `env` or `secrets`. An option replaces a variable of either kind in the other job. */
 static void add_variables(struct buf *out, const struct one_off *job, const struct node *like, const char *name,
                           const struct texts *assignments)
 {
     struct buf entries = { 0 };
-    const struct node *inherited = node_member(like, name);
-    for (const struct node *n = inherited ? inherited->first : NULL; n; n = n->next) {
+    for (const struct node *n = member_first(like, name); n; n = n->next) {
         if (is_assigned(&job->variables, 0, n->name) || is_assigned(&job->secrets, 0, n->name)) continue;
-        start_entry(&entries, n->name);
+        json_add_name(&entries, n->name);
         buf_add_str(&entries, n->source);
     }
     for (uint32_t i = 0; i < assignments->n; i++) {
         struct str value = str_c(assignments->v[i]), variable = str_cut(&value, '=');
         if (is_assigned(assignments, i + 1, variable)) continue;
-        start_entry(&entries, variable);
+        json_add_name(&entries, variable);
         text_json_string(&entries, value, false);
     }
     if (entries.len) json_add_raw_field(out, name, "{%s}", buf_cstr(&entries));
@@ -113,12 +102,12 @@ static void add_variables(struct buf *out, const struct one_off *job, const stru
 /* Without the parameters that a second container cannot share with the first, or that replace the command. */
 static void copy_docker(struct buf *out, const struct node *docker, struct str resolved_image, bool is_owned_by_role)
 {
-    const struct node *image = node_member(docker, "image"), *parameters = node_member(docker, "parameters");
+    const struct node *image = node_member(docker, "image");
     if (!image) return;
     struct buf kept = { 0 };
-    for (const struct node *n = parameters ? parameters->first : NULL; n; n = n->next) {
+    for (const struct node *n = member_first(docker, "parameters"); n; n = n->next) {
         struct str rest = n->string, name = str_cut(&rest, '=');
-        if (str_eq(name, STR("publish")) || str_eq(name, STR("name")) || str_eq(name, STR("entrypoint"))) continue;
+        if (is_listed(name, "publish name entrypoint")) continue;
         json_add_separator(&kept);
         buf_add_str(&kept, n->source);
     }
@@ -133,8 +122,7 @@ static void copy_docker(struct buf *out, const struct node *docker, struct str r
 
 static bool has_templates(const struct node *like)
 {
-    const struct node *env = node_member(like, "env");
-    for (const struct node *n = env ? env->first : NULL; n; n = n->next)
+    for (const struct node *n = member_first(like, "env"); n; n = n->next)
         if (n->kind == NODE_OBJECT) return true;
     return node_member(like, "files") != NULL;
 }
@@ -244,11 +232,6 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
 
 /* ---- the keeper ---- */
 
-static struct {
-    pid_t pid;
-    int socket;
-} keeper = { .socket = -1 };
-
 static enum status remove_job(struct cluster *c, const struct one_off *job)
 {
     struct api_job_key key = job->key.job;
@@ -274,10 +257,6 @@ static enum status remove_job(struct cluster *c, const struct one_off *job)
 
 static _Noreturn void keep_job(struct cluster *c, const struct one_off *job, struct str file, int parent)
 {
-    setsid();
-    static const int signals[] = { SIGINT, SIGTERM, SIGHUP, SIGPIPE };
-    for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++) (void)signal(signals[i], SIG_IGN);
-    http_forget_connections();
     timeout_cancel(); /* the removal must outlast it */
 
     struct api_response *r;
@@ -295,24 +274,11 @@ static _Noreturn void keep_job(struct cluster *c, const struct one_off *job, str
 
 enum status one_off_create(struct cluster *c, const struct one_off *job, struct str file)
 {
-    int ends[2];
-    (void)fflush(stdout);
-    pid_t pid = socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 ? fork() : -1;
-    if (pid < 0) return fail(STATUS_CRASH, "Cannot start a process: %s", strerror(errno));
-    close(ends[pid == 0 ? 0 : 1]);
-    if (pid == 0) keep_job(c, job, file, ends[1]);
-
-    keeper.pid = pid;
-    keeper.socket = ends[0];
+    int socket;
+    pid_t pid = keeper_fork("\nInterrupted. Killing the command.\n", &socket);
+    if (pid < 0) return STATUS_CRASH;
+    if (pid == 0) keep_job(c, job, file, socket);
     uint8_t status;
-    if (read(keeper.socket, &status, 1) == 1) return (enum status)status;
+    if (read(socket, &status, 1) == 1) return (enum status)status;
     return fail(STATUS_CRASH, "The process that creates %s has exited.", job->key.text);
-}
-
-void one_off_remove(void)
-{
-    if (keeper.socket < 0) return;
-    close(keeper.socket);
-    keeper.socket = -1;
-    waitpid(keeper.pid, NULL, 0);
 }

@@ -16,9 +16,7 @@ struct one_off {
 enum status one_off_write_file(struct cluster *c, const struct one_off *job, struct str *ret);
 
 /* Starts the keeper, a process in a session of its own that creates the job. When this process exits, in whatever way,
- * the keeper kills the job and forgets it. Since it does both, they cannot overtake each other. */
+ * the keeper kills the job and forgets it. Since it does both, they cannot overtake each other. keeper_await() has it do so now. */
 enum status one_off_create(struct cluster *c, const struct one_off *job, struct str file);
-/* Has the keeper remove the job now, and waits for it. A signal handler may call it. */
-void one_off_remove(void);
 
 #endif

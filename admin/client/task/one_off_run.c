@@ -30,9 +30,7 @@ static struct one_off o;
 /* The job gets a random name, so that any number can run. */
 static bool parse_environment(const char *text, void *to, struct buf *why)
 {
-    uint32_t random[2];
-    if (getentropy(random, sizeof(random)) != 0) abort();
-    bool ok = parse_job_key(arena_strf(&client.arena, "%s/run-%08x%04x", text, random[0], random[1] >> 16).p, to, why);
+    bool ok = parse_job_key(arena_strf(&client.arena, "%s/run-%.12s", text, client_random_id().p).p, to, why);
     buf_reset(why);
     if (!ok) buf_addf(why, "'%s' is not a role and an environment, such as www-data/prod. " LIKE_HINT, text);
 
@@ -103,12 +101,6 @@ static struct {
 /* Trimming has overtaken the copy of stdout, in any attempt. */
 static bool has_lost_output;
 
-static bool print_stdout(struct str data, void *unused)
-{
-    (void)unused;
-    return proxy_print_output(false, data);
-}
-
 static void print_stderr(const struct output *file, struct str line, void *unused)
 {
     (void)file, (void)unused;
@@ -129,7 +121,7 @@ static enum status copy_stdout(void)
     while (d->gap.bytes) {
         /* The command is not killed for this: it may be a migration that only talks much. */
         has_lost_output = true;
-        if (isatty(STDOUT_FILENO)) (void)print_stdout(STR("\n"), NULL);
+        if (isatty(STDOUT_FILENO)) (void)proxy_print_output(false, STR("\n"));
         warn("stdout: %lld bytes of output were removed before they were read. For every byte, run the command with a "
              "--disk that is twice as large as its output.",
              (long long)d->gap.bytes);
@@ -176,7 +168,7 @@ static void follow_task(struct cluster *c, const struct api_scheduled_task *t)
     }
     attempt.has_started = false;
     struct str id = arena_str(&client.arena, t->assigned_task->task_id);
-    attempt.out = (struct download){ .cluster = c, .task_id = id, .file = "stdout", .on_data = print_stdout };
+    attempt.out = (struct download){ .cluster = c, .task_id = id, .file = "stdout" };
     attempt.err = (struct output){ .cluster = c, .task_id = id, .file = "stderr", .name = "" };
 }
 
@@ -205,8 +197,7 @@ static const char *interruption_of(const struct api_scheduled_task *t, const str
     const char *host = one_line(t->assigned_task->slave_host);
     if (has_been(t, API_SCHEDULE_STATUS_DRAINING)) return arena_strf(&client.arena, "Agent %s was drained.", host).p;
     if (has_been(t, API_SCHEDULE_STATUS_PREEMPTING)) return "The task was preempted.";
-    bool is_own_failure = str_eq(utf8_cut(e->message, STR(MESSAGE_OWN_FAILURE).n), STR(MESSAGE_OWN_FAILURE));
-    if (e->status != API_SCHEDULE_STATUS_LOST || is_own_failure) return NULL;
+    if (e->status != API_SCHEDULE_STATUS_LOST || str_has_prefix(e->message, MESSAGE_OWN_FAILURE)) return NULL;
     return arena_strf(&client.arena, "The task was lost on %s (%s).", host, one_line(e->message)).p;
 }
 
@@ -251,7 +242,7 @@ static enum status poll_job(struct cluster *c, int64_t waited_ms, struct arena *
     st = rpc_call(c, API_METHOD_GET_JOB_STATUS, &(struct api_get_job_status_args){ .job = &o.key.job }, RPC_REPEAT, a,
                   &r);
     if (st) return st;
-    const struct api_job_status_result *status = r->result ? r->result->job_status_result : NULL;
+    const struct api_job_status_result *status = r->result->job_status_result;
     *ret_done = !status || !status->active;
     if (!*ret_done) return STATUS_OK;
     return report_result(tasks.n ? tasks.v : NULL, status && status->n_runs ? status->runs[0].last_exit : NULL);
@@ -271,19 +262,6 @@ static enum status wait_for_command(struct cluster *c)
     return fail(STATUS_TIMEOUT, "Timed out after %lld s. Killing the command.", (long long)o.timeout_secs);
 }
 
-/* A second signal ends only the wait. */
-static void on_signal(int number)
-{
-    static const char text[] = "\nInterrupted. Killing the command.\n";
-    sigset_t none;
-    (void)signal(number, SIG_DFL);
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-    (void)!write(STDERR_FILENO, text, sizeof(text) - 1);
-    one_off_remove();
-    _exit(STATUS_SIGNAL_BASE + number);
-}
-
 static enum status run(void)
 {
     struct cluster *c;
@@ -298,8 +276,6 @@ static enum status run(void)
     if (!st) st = one_off_write_file(c, &o, &file);
     if (st) return st;
 
-    proxy_catch_signal(SIGINT, on_signal);
-    proxy_catch_signal(SIGTERM, on_signal);
     terminal_allow_raw_pipes();
     st = one_off_create(c, &o, file);
     if (!st && o.keep) say("Created %s.", o.key.text);
@@ -307,7 +283,7 @@ static enum status run(void)
     if (st != STATUS_TIMEOUT) timeout_cancel(); /* the command's own status stands, however long the removal takes */
     if (!has_warned) (void)warn_of_input();     /* the writer of a pipe may be slow to begin */
     proxy_hint_at_shell(st, &o.command);
-    one_off_remove();
+    keeper_await();
     return st;
 }
 

@@ -125,9 +125,9 @@ static void on_line(struct session *s, struct str line)
         s->has_begun = true;
         if (s->has_terminal && !o.no_stdin) make_terminal_raw();
         exec_sender_begin(&s->sender, object->first->string);
-    } else if (str_eq(name, STR("stdout")) || str_eq(name, STR("stderr"))) {
+    } else if (is_listed(name, "stdout stderr")) {
         on_data(s, object->first, &a);
-    } else if (str_eq(name, STR("exit")) || str_eq(name, STR("signal")) || str_eq(name, STR("error"))) {
+    } else if (is_listed(name, "exit signal error")) {
         on_last_line(s, object->first, line);
     }
     arena_release(&a);

@@ -106,12 +106,6 @@ static bool save_data(struct str data, void *file)
     return ok;
 }
 
-static bool print_data(struct str data, void *unused)
-{
-    (void)unused;
-    return proxy_print_output(false, data);
-}
-
 static const char *local_path(void)
 {
     struct stat info;
@@ -141,9 +135,7 @@ static enum status download_file(void)
 {
     bool to_stdout = o.destination && strcmp(o.destination, "-") == 0;
     struct local_file file = { .path = local_path() };
-    struct download d = {
-        .sidecar = o.sidecar, .file = o.path, .on_data = to_stdout ? print_data : save_data, .arg = &file
-    };
+    struct download d = { .sidecar = o.sidecar, .file = o.path, .on_data = to_stdout ? NULL : save_data, .arg = &file };
     terminal_allow_raw_pipes();
     enum status st = proxy_choose_task(&o.key, o.previous ? TASK_PREVIOUS : TASK_LATEST, &d.cluster, &d.task_id);
     if (!st) st = proxy_download(&d);
@@ -165,8 +157,7 @@ static enum status download_file(void)
     } else {
         buf_addf(&out, "Saved %s (%s).", file.path, plural((uint64_t)d.offset, "byte"));
     }
-    print_buf(&out);
-    return STATUS_OK;
+    return print_buf(&out);
 }
 
 const struct verb task_download = {

@@ -46,11 +46,11 @@ static void start(struct run *r, const struct cluster *c, const struct api_sched
     int ends[2];
     struct texts args = { 0 };
     static const char *const first[] = { "ssh", "-n", "-q" };
-    for (unsigned i = 0; i < 3; i++) parse_texts(first[i], &args, NULL);
-    for (uint32_t i = 0; i < remote_options.ssh.n; i++) parse_texts(remote_options.ssh.v[i], &args, NULL);
-    parse_texts(remote_address(t), &args, NULL);
-    parse_texts(remote_command(c, t, o.command), &args, NULL);
-    parse_texts(NULL, &args, NULL);
+    for (unsigned i = 0; i < 3; i++) texts_add(&args, first[i]);
+    for (uint32_t i = 0; i < remote_options.ssh.n; i++) texts_add(&args, remote_options.ssh.v[i]);
+    texts_add(&args, remote_address(t));
+    texts_add(&args, remote_command(c, t, o.command));
+    texts_add(&args, NULL);
     fflush(stdout);
     if (pipe(ends) < 0) abort();
     *r = (struct run){ .pid = fork(),
@@ -65,7 +65,6 @@ static void start(struct run *r, const struct cluster *c, const struct api_sched
         _exit((int)remote_exec(&args));
     }
     close(ends[1]);
-    free(args.v);
 }
 
 static unsigned n_failed;

@@ -7,14 +7,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static void add(struct texts *args, const char *text)
-{
-    parse_texts(text, args, NULL);
-}
-
 static void add_all(struct texts *args, const struct texts *more)
 {
-    for (uint32_t i = 0; i < more->n; i++) add(args, more->v[i]);
+    for (uint32_t i = 0; i < more->n; i++) texts_add(args, more->v[i]);
 }
 
 /* ---- ssh ---- */
@@ -50,8 +45,9 @@ static enum status add_tunnel(struct texts *args, const struct api_scheduled_tas
     int32_t port = remote_port(t, str_c(colon + 1));
     if (!port)
         return fail(STATUS_PARAMETER, "Task %.*s has no port named %s", STR_ARG(t->assigned_task->task_id), colon + 1);
-    add(args, "-L");
-    add(args,
+    texts_add(args, "-L");
+    texts_add(
+        args,
         arena_strf(&client.arena, "%lld:%.*s:%d", (long long)local, STR_ARG(t->assigned_task->slave_host), port).p);
     return STATUS_OK;
 }
@@ -75,8 +71,8 @@ static enum status add_container(struct texts *args, const struct cluster *c, co
     const char *command = NULL;
     enum status st = remote_container_command(c, t, o.sidecar, o.command, &command);
     if (st) return st;
-    add(args, remote_options.user ? remote_address(t) : remote_host(t));
-    add(args, command);
+    texts_add(args, remote_options.user ? remote_address(t) : remote_host(t));
+    texts_add(args, command);
     return STATUS_OK;
 }
 
@@ -93,9 +89,9 @@ static enum status ssh(void)
     if (!st) st = remote_tasks(c, &o.key, &tasks);
     if (!st && !tasks.n) st = fail(STATUS_PARAMETER, "Job %s not found, or the instance is not running.", o.key.text);
     if (st) return st;
-    add(&args, "ssh");
+    texts_add(&args, "ssh");
     /* Output that is redirected gets no terminal, which would change the bytes of a dump. */
-    if (!o.container || (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO))) add(&args, "-t");
+    if (!o.container || (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO))) texts_add(&args, "-t");
     add_all(&args, &remote_options.ssh);
     for (uint32_t i = 0; i < o.tunnels.n && !st; i++) st = add_tunnel(&args, tasks.v, o.tunnels.v[i]);
     if (st) return st;
@@ -104,13 +100,13 @@ static enum status ssh(void)
         st = add_container(&args, c, tasks.v);
     } else if (o.tunnels.n && !o.command && is_one_server) {
         /* A role has no login there, and no other user may enter its sandbox, so ssh only keeps the tunnels open. */
-        add(&args, "-N");
-        add(&args, remote_options.user ? remote_address(tasks.v) : remote_host(tasks.v));
+        texts_add(&args, "-N");
+        texts_add(&args, remote_options.user ? remote_address(tasks.v) : remote_host(tasks.v));
     } else {
-        add(&args, remote_address(tasks.v));
-        add(&args, remote_command(c, tasks.v, o.command ? o.command : "bash"));
+        texts_add(&args, remote_address(tasks.v));
+        texts_add(&args, remote_command(c, tasks.v, o.command ? o.command : "bash"));
     }
-    add(&args, NULL);
+    texts_add(&args, NULL);
     if (!st && o.pid_file) st = write_pid(o.pid_file);
     return st ? st : remote_exec(&args);
 }
@@ -156,17 +152,15 @@ static enum status add_place(struct texts *args, const char *place)
 {
     const char *colon = strchr(place, ':');
     if (!colon) {
-        add(args, place);
+        texts_add(args, place);
         return STATUS_OK;
     }
     struct job_key key = { 0 };
-    struct buf why = { 0 };
     struct cluster *c;
     struct tasks tasks;
     const char *name = arena_str(&client.arena, (struct str){ place, (uint32_t)(colon - place) }).p;
-    bool ok = parse_instances_key(name, &key, &why) && key.n_instances == 1;
-    buf_release(&why);
-    if (!ok) return fail(STATUS_PARAMETER, "'%s' does not look like CLUSTER/ROLE/ENV/NAME/INSTANCE", name);
+    if (!is_instances_key(name, &key) || key.n_instances != 1)
+        return fail(STATUS_PARAMETER, "'%s' does not look like CLUSTER/ROLE/ENV/NAME/INSTANCE", name);
     if (colon[1] == '~') return fail(STATUS_PARAMETER, "'%s': a path of a task cannot begin with '~'.", colon + 1);
     enum status st = cluster_find(key.cluster, &c);
     if (!st) st = remote_tasks(c, &key, &tasks);
@@ -174,7 +168,8 @@ static enum status add_place(struct texts *args, const char *place)
     if (st) return st;
     struct str path = plain_path(colon + 1);
     const char *folder = *path.p == '/' ? "" : remote_sandbox(c, tasks.v, s.executor_sandbox);
-    add(args,
+    texts_add(
+        args,
         arena_strf(&client.arena, "%s:%s%s%.*s", remote_address(tasks.v), folder, *folder ? "/" : "", STR_ARG(path)).p);
     return STATUS_OK;
 }
@@ -183,11 +178,11 @@ static enum status scp(void)
 {
     struct texts args = { 0 };
     enum status st = STATUS_OK;
-    add(&args, "scp");
+    texts_add(&args, "scp");
     add_all(&args, &s.scp);
     for (uint32_t i = 0; i < s.sources.n && !st; i++) st = add_place(&args, s.sources.v[i]);
     if (!st) st = add_place(&args, s.to);
-    add(&args, NULL);
+    texts_add(&args, NULL);
     return st ? st : remote_exec(&args);
 }
 

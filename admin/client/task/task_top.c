@@ -20,14 +20,9 @@ static bool shows_data;            /* an instance has a volume */
 
 static bool parse_jobs(const char *text, void *to, struct buf *why)
 {
-    struct buf not_a_key = { 0 };
-    bool ok = parse_instances_key(text, to, &not_a_key) || parse_job_pattern(text, &pattern, why);
-    if (!ok) {
-        buf_reset(why);
-        buf_adds(why, buf_cstr(&not_a_key));
-    }
-    buf_release(&not_a_key);
-    return ok;
+    if (is_instances_key(text, to) || parse_job_pattern(text, &pattern, why)) return true;
+    buf_reset(why);
+    return parse_instances_key(text, to, why);
 }
 
 static const struct option options[] = {
@@ -39,7 +34,7 @@ static const struct option options[] = {
 /* Entries of /api/v1/jobusage, by instance. */
 struct sample {
     const struct node **v;
-    uint32_t n, cap;
+    uint32_t n;
 };
 
 /* NAN if the field is missing. */
@@ -58,9 +53,7 @@ static double next_wanted(double from)
 }
 
 struct measured_job {
-    struct cluster *cluster;
-    struct api_job_key key;
-    const char *text;
+    const struct found_job *of;
     struct sample before, now;
 };
 
@@ -69,17 +62,17 @@ static enum status take_sample(const struct measured_job *job, struct sample *s)
     enum status st = STATUS_OK;
     for (double from = next_wanted(0); !st && !isnan(from);) {
         struct rpc_page page;
-        struct str path = arena_strf(&client.arena, "/api/v1/jobusage?job=%s/%s/%s&from=%.0f", job->key.role.p,
-                                     job->key.environment.p, job->key.name.p, from);
-        st = rpc_get_page(job->cluster, path.p, &client.arena, &page);
+        struct str path = arena_strf(&client.arena, "/api/v1/jobusage?job=%s/%s/%s&from=%.0f", job->of->key.role.p,
+                                     job->of->key.environment.p, job->of->key.name.p, from);
+        st = rpc_get_page(job->of->cluster, path.p, &client.arena, &page);
         /* One of several jobs may have ended since they were listed. */
-        if (!st && page.status == 404 && !pattern.cluster) st = fail(STATUS_PARAMETER, "%s was not found.", job->text);
+        if (!st && page.status == 404 && !pattern.cluster)
+            st = fail(STATUS_PARAMETER, "%s was not found.", job->of->text);
         if (!st && page.status != 200 && page.status != 404) st = proxy_fail(page.status, page.body, "");
 
-        const struct node *instances = node_member(page.root, "instances");
-        for (const struct node *entry = instances ? instances->first : NULL; entry; entry = entry->next) {
+        for (const struct node *entry = member_first(page.root, "instances"); entry; entry = entry->next) {
             if (next_wanted(number_of(entry, "instance")) != number_of(entry, "instance")) continue;
-            ARRAY_GROW(s->v, s->n + 1, s->cap);
+            s->v = client_grow(s->v, s->n, sizeof(*s->v));
             s->v[s->n++] = entry;
             shows_data |= node_member(entry, "dataSizeMb") != NULL;
         }
@@ -111,7 +104,7 @@ static const char *ram_text(double mb)
 static const char *instance_text(const struct measured_job *job, const struct node *entry)
 {
     double instance = number_of(entry, "instance");
-    if (pattern.cluster) return arena_strf(&client.arena, "%s/%.0f", job->text, instance).p;
+    if (pattern.cluster) return arena_strf(&client.arena, "%s/%.0f", job->of->text, instance).p;
     return arena_strf(&client.arena, "%.0f", instance).p;
 }
 
@@ -134,9 +127,7 @@ static void add_row(struct table_out *table, const char *instance, const struct 
 
 static void add_process_rows(struct table_out *table, const struct node *entry)
 {
-    const struct node *processes = node_member(entry, "processes");
-    if (!processes) return;
-    for (const struct node *process = processes->first; process; process = process->next) {
+    for (const struct node *process = member_first(entry, "processes"); process; process = process->next) {
         struct str sidecar = member_string(process, "sidecar");
         const char *name = "  main process";
         if (sidecar.n) name = arena_strf(&client.arena, "  sidecar %s", one_line(sidecar)).p;
@@ -168,7 +159,7 @@ static void add_job(struct usage_report *report, const struct measured_job *job)
         if (report->n_running++) buf_addc(&report->json, ',');
         buf_add(&report->json, entry->source.p, entry->source.n - 1); /* without its closing brace */
         if (!isnan(cpus)) json_add_raw_field(&report->json, "cpus", "%.3f", cpus);
-        if (pattern.cluster) json_add_string_field(&report->json, "job", str_c(job->text));
+        if (pattern.cluster) json_add_string_field(&report->json, "job", str_c(job->of->text));
         json_end_object(&report->json);
     }
 }
@@ -182,7 +173,6 @@ static enum status print_usage(const struct measured_job *jobs, uint32_t n)
 
     if (client.json) printf("[%s]\n", buf_cstr(&report.json));
     if (!client.json && report.n_running) table_print(&report.table);
-    table_out_release(&report.table);
     buf_release(&report.json);
 
     if (report.n_running && !report.n_measured)
@@ -194,7 +184,7 @@ static enum status print_usage(const struct measured_job *jobs, uint32_t n)
 static enum status find_jobs(struct job_list *ret)
 {
     if (!pattern.cluster) {
-        *ret = (struct job_list){ ARENA_NEW(&client.arena, struct found_job), 1, 1 };
+        *ret = (struct job_list){ ARENA_NEW(&client.arena, struct found_job), 1 };
         *ret->v = (struct found_job){ .key = key.job, .text = key.text };
         return cluster_find(key.cluster, &ret->v->cluster);
     }
@@ -214,9 +204,8 @@ static enum status run(void)
     struct measured_job *jobs = ARENA_ARRAY(&client.arena, struct measured_job, found.n);
     bool any_runs = false;
     for (uint32_t i = 0; i < found.n && !st; i++) {
-        jobs[i] =
-            (struct measured_job){ .cluster = found.v[i].cluster, .key = found.v[i].key, .text = found.v[i].text };
-        if (!i || jobs[i].cluster != jobs[i - 1].cluster) st = proxy_check_release(jobs[i].cluster);
+        jobs[i].of = &found.v[i];
+        if (!i || found.v[i].cluster != found.v[i - 1].cluster) st = proxy_check_release(found.v[i].cluster);
         if (!st) st = take_sample(&jobs[i], &jobs[i].before);
         any_runs |= jobs[i].before.n > 0;
     }
@@ -224,12 +213,7 @@ static enum status run(void)
     for (uint32_t i = 0; i < found.n && !st; i++)
         if (jobs[i].before.n) st = take_sample(&jobs[i], &jobs[i].now);
 
-    if (!st) st = print_usage(jobs, found.n);
-    for (uint32_t i = 0; i < found.n; i++) {
-        free((void *)jobs[i].before.v);
-        free((void *)jobs[i].now.v);
-    }
-    return st;
+    return st ? st : print_usage(jobs, found.n);
 }
 
 const struct verb task_top = {

@@ -1,5 +1,5 @@
 /* aurora update pause, resume, promote, abort and rollback */
-#include "admin/client/lib/blocked.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/update/updates.h"
@@ -52,7 +52,7 @@ static enum status change(enum api_method method, const char *text)
                     o.key.text);
     if (!key) return fail(STATUS_PARAMETER, "No active update found for this job.");
     struct api_resume_job_update_args args = { .key = key, .message = str_c(o.message) };
-    if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
+    if (client.even_if_blocked) THRIFT_SET(&args, even_if_blocked, true);
     st = rpc_do(c, method, &args, RPC_ONCE);
     if (st) return st;
     if (!client.json || !o.wait)

@@ -4,28 +4,25 @@
 #include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
 #include "core/json/write.h"
+#include "core/store/update_status.h"
 #include "core/thrift/task_messages.h"
 
 #include <stdio.h>
 
 /* ---- --status ---- */
 
-#define ALL 0x7ffu
-#define PAUSED (BIT(ROLL_FORWARD_PAUSED) | BIT(ROLL_BACK_PAUSED))
-#define BLOCKED (BIT(ROLL_FORWARD_AWAITING_PULSE) | BIT(ROLL_BACK_AWAITING_PULSE))
-#define ACTIVE (BIT(ROLLING_FORWARD) | BIT(ROLLING_BACK) | PAUSED | BLOCKED)
-#define BIT(name) (1u << API_JOB_UPDATE_STATUS_##name)
+#define ALL (STATUS_BIT(UPDATE_STATES) - 1)
 
 static const struct status_group {
     const char *name;
     unsigned statuses;
 } groups[] = {
-    { "active", ACTIVE },
-    { "paused", PAUSED },
-    { "blocked", BLOCKED },
-    { "inactive", ALL & ~ACTIVE },
-    { "succeeded", BIT(ROLLED_FORWARD) },
-    { "failed", BIT(ERROR) | BIT(FAILED) | BIT(ROLLED_BACK) },
+    { "active", UPDATES_ACTIVE },
+    { "paused", UPDATES_PAUSED },
+    { "blocked", UPDATES_AWAITING_PULSE },
+    { "inactive", ALL & ~UPDATES_ACTIVE },
+    { "succeeded", UPDATE_BIT(ROLLED_FORWARD) },
+    { "failed", UPDATE_BIT(ERROR) | UPDATE_BIT(FAILED) | UPDATE_BIT(ROLLED_BACK) },
     { "all", ALL },
     { NULL, 0 },
 };
@@ -62,26 +59,6 @@ static const struct option list_options[] = {
     OPTIONS_END,
 };
 
-static enum status query_summaries(struct cluster *c, const struct api_get_job_update_summaries_result **ret)
-{
-    enum api_job_update_status statuses[32];
-    struct api_job_key job = { str_c(l.pattern.role), str_c(l.pattern.environment), str_c(l.pattern.name) };
-    struct api_job_update_query q = { .user = str_c(l.user), .has_update_statuses = l.statuses != 0 };
-    q.update_statuses = statuses;
-    for (unsigned i = 0; i < 32; i++)
-        if (l.statuses & 1u << i) statuses[q.n_update_statuses++] = (enum api_job_update_status)i;
-    if (l.pattern.single)
-        q.job_key = &job;
-    else
-        q.role = job_pattern_role(&l.pattern);
-    struct api_get_job_update_summaries_args args = { &q };
-    struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_GET_JOB_UPDATE_SUMMARIES, &args, RPC_REPEAT, &client.arena, &r);
-    static const struct api_get_job_update_summaries_result none;
-    if (!st) *ret = r->result->get_job_update_summaries_result ? r->result->get_job_update_summaries_result : &none;
-    return st;
-}
-
 static void add_json(struct buf *out, const struct api_job_update_summary *s)
 {
     json_begin_object_element(out);
@@ -100,17 +77,25 @@ static const char *ago(int64_t ms)
 static enum status list(void)
 {
     struct cluster *c;
-    const struct api_get_job_update_summaries_result *all;
+    struct api_get_job_update_summaries_result all;
     enum status st = pattern_complete(&update_list, &l.pattern);
     if (!st) st = cluster_find(l.pattern.cluster, &c);
-    if (!st) st = query_summaries(c, &all);
+    if (st) return st;
+
+    struct api_job_update_query q = { .user = str_c(l.user) };
+    struct api_job_key job = { str_c(l.pattern.role), str_c(l.pattern.environment), str_c(l.pattern.name) };
+    if (l.pattern.single)
+        q.job_key = &job;
+    else
+        q.role = job_pattern_role(&l.pattern);
+    st = update_summaries(c, q, l.statuses, &all);
     if (st) return st;
     struct buf json = { 0 };
     struct table_out t = { 0 };
     buf_addc(&json, '[');
     table_row(&t, "JOB", "UPDATE ID", "STATUS", "STARTED", "CHANGED", "BY", NULL);
-    for (uint32_t i = 0; i < all->n_update_summaries; i++) {
-        const struct api_job_update_summary *s = &all->update_summaries[i];
+    for (uint32_t i = 0; i < all.n_update_summaries; i++) {
+        const struct api_job_update_summary *s = &all.update_summaries[i];
         if (!s->key || !s->key->job || !s->state || !job_pattern_fits(&l.pattern, s->key->job)) continue;
         add_json(&json, s);
         table_row(&t, job_text(c->name, s->key->job), s->key->id.p, update_status_text(s->state->status),
@@ -186,11 +171,10 @@ static void print_info_json(const struct api_job_update_details *d)
     add_instance_events(&out, d);
     if (s->has_metadata) buf_adds(&out, ",\"metadata\":[");
     for (uint32_t i = 0; i < s->n_metadata; i++) {
-        buf_adds(&out, i ? ",{" : "{");
-        json_write_string(&out, s->metadata[i].key, JSON_PLAIN);
-        buf_addc(&out, ':');
+        json_begin_object_element(&out);
+        json_add_name(&out, s->metadata[i].key);
         json_write_string(&out, s->metadata[i].value, JSON_PLAIN);
-        buf_addc(&out, '}');
+        json_end_object(&out);
     }
     buf_adds(&out, s->has_metadata ? "]}" : "}");
     print_buf(&out);
@@ -238,12 +222,11 @@ static void print_info(const struct api_job_update_details *d)
 
 static enum status find_newest(struct cluster *c, struct api_job_update_key **ret)
 {
-    const struct api_get_job_update_summaries_result *all;
+    struct api_get_job_update_summaries_result all;
     const struct api_job_update_summary *newest = NULL;
-    l.pattern = (struct job_pattern){ c->name, o.key.job.role.p, o.key.job.environment.p, o.key.job.name.p, true };
-    enum status st = query_summaries(c, &all);
-    for (uint32_t i = 0; !st && i < all->n_update_summaries; i++) {
-        const struct api_job_update_summary *s = &all->update_summaries[i];
+    enum status st = update_summaries(c, (struct api_job_update_query){ .job_key = &o.key.job }, 0, &all);
+    for (uint32_t i = 0; i < all.n_update_summaries; i++) {
+        const struct api_job_update_summary *s = &all.update_summaries[i];
         if (s->state && (!newest || s->state->created_timestamp_ms > newest->state->created_timestamp_ms)) newest = s;
     }
     *ret = newest ? newest->key : NULL;

@@ -9,6 +9,7 @@
 #include "core/base/uuid.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
 
 #define MIN_PULSE_MS 60000
@@ -48,32 +49,20 @@ static enum status check_settings(const struct api_job_update_settings *u)
     return STATUS_OK;
 }
 
-static struct api_metadata *client_update_id(void)
+static struct api_job_update_request request_for(const struct job *job)
 {
     uint64_t random[2];
     char id[UUID_SIZE];
-    if (getrandom(random, sizeof(random), 0) != sizeof(random)) return NULL;
+    if (getentropy(random, sizeof(random)) != 0) abort();
     uuid_format(id, random[0], random[1]);
-    struct api_metadata *m = ARENA_NEW(&client.arena, struct api_metadata);
-    *m = (struct api_metadata){ STR(CLIENT_UPDATE_ID), arena_str(&client.arena, str_c(id)) };
-    return m;
-}
 
-static struct api_job_update_request request_for(const struct job *job)
-{
-    select_instances(job->settings, &o.key);
-    struct api_metadata *id = client_update_id();
-    struct api_metadata *metadata = ARENA_ARRAY(&client.arena, struct api_metadata, 1 + job->n_update_metadata);
-    uint32_t n = 0;
-    if (id) metadata[n++] = *id;
-    for (uint32_t i = 0; i < job->n_update_metadata; i++) metadata[n++] = job->update_metadata[i];
-    return (struct api_job_update_request){ .task_config = job->description->task_config,
-                                            .has_instance_count = true,
-                                            .instance_count = job->description->instance_count,
-                                            .settings = job->settings,
-                                            .has_metadata = n > 0,
-                                            .n_metadata = n,
-                                            .metadata = metadata };
+    struct api_job_update_request request = update_request_for(job, &o.key);
+    THRIFT_SET(&request, metadata, ARENA_ARRAY(&client.arena, struct api_metadata, 1 + job->n_update_metadata));
+    request.metadata[request.n_metadata++] =
+        (struct api_metadata){ STR(CLIENT_UPDATE_ID), arena_str(&client.arena, str_c(id)) };
+    for (uint32_t i = 0; i < job->n_update_metadata; i++)
+        request.metadata[request.n_metadata++] = job->update_metadata[i];
+    return request;
 }
 
 /* ---- what it will do ---- */
@@ -106,22 +95,15 @@ static enum status print_plan(struct cluster *c, struct api_job_update_request *
     return STATUS_OK;
 }
 
-static enum status try(struct cluster *c, struct api_job_update_request *request)
-{
-    struct api_start_job_update_args args = { request, str_c(o.message) };
-    return rpc_try(c, API_METHOD_START_JOB_UPDATE, &args);
-}
-
 /* ---- starting ---- */
 
 /* Whether the update that stands in the way is the one that we asked for: the first answer was lost. */
 static bool is_ours(const struct api_response *r, const struct api_job_update_request *request)
 {
-    const struct api_start_job_update_result *started = r->result ? r->result->start_job_update_result : NULL;
+    const struct api_start_job_update_result *started = r->result->start_job_update_result;
     const struct api_job_update_summary *s = started ? started->update_summary : NULL;
     for (uint32_t i = 0; s && i < s->n_metadata; i++)
-        if (request->n_metadata && str_eq(s->metadata[i].key, STR(CLIENT_UPDATE_ID)) &&
-            str_eq(s->metadata[i].value, request->metadata->value))
+        if (str_eq(s->metadata[i].key, STR(CLIENT_UPDATE_ID)) && str_eq(s->metadata[i].value, request->metadata->value))
             return true;
     return false;
 }
@@ -130,16 +112,17 @@ static enum status start(struct cluster *c, struct api_job_update_request *reque
 {
     struct api_start_job_update_args args = { request, str_c(o.message) };
     struct api_response *r;
+    if (o.dry_run) return rpc_try(c, API_METHOD_START_JOB_UPDATE, &args);
+
     enum status st = rpc_call(c, API_METHOD_START_JOB_UPDATE, &args, RPC_REPEAT, &client.arena, &r);
     if (!st && !is_ours(r, request)) st = rpc_check(r);
     if (st) return st;
-    const struct api_start_job_update_result *started = r->result ? r->result->start_job_update_result : NULL;
+    const struct api_start_job_update_result *started = r->result->start_job_update_result;
     if (!started || !started->key)
         return output_done(arena_strf(&client.arena, "{\"job\":\"%s\",\"id\":null}", o.key.text).p, "%s",
                            rpc_messages(r, &client.arena).p);
-    struct api_job_key *job = &o.key.job;
-    const char *page = cluster_page(c, job->role.p, job->environment.p, job->name.p);
-    page = arena_strf(&client.arena, "%s/update/%.*s", page ? page : "", STR_ARG(started->key->id)).p;
+    const char *page =
+        arena_strf(&client.arena, "%s/update/%.*s", job_page(c, &o.key.job), STR_ARG(started->key->id)).p;
     if (!client.json || !o.wait)
         output_done(arena_strf(&client.arena, "{%s,\"url\":\"%s\"}", update_key_fields(c->name, started->key), page).p,
                     "Job update has started. View your update progress at %s", page);
@@ -157,7 +140,7 @@ static enum status run(void)
     st = check_settings(job.settings);
     struct api_job_update_request request = request_for(&job);
     if (!st) st = print_plan(c, &request);
-    return st ? st : o.dry_run ? try(c, &request) : start(c, &request);
+    return st ? st : start(c, &request);
 }
 
 const struct verb update_start = {

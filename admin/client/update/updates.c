@@ -3,39 +3,36 @@
 #include <time.h>
 
 #include "admin/client/lib/output.h"
-
-static const enum api_job_update_status active[] = {
-    API_JOB_UPDATE_STATUS_ROLLING_FORWARD,
-    API_JOB_UPDATE_STATUS_ROLLING_BACK,
-    API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED,
-    API_JOB_UPDATE_STATUS_ROLL_BACK_PAUSED,
-    API_JOB_UPDATE_STATUS_ROLL_FORWARD_AWAITING_PULSE,
-    API_JOB_UPDATE_STATUS_ROLL_BACK_AWAITING_PULSE,
-};
-#define N_ACTIVE (sizeof(active) / sizeof(active[0]))
+#include "core/store/update_status.h"
 
 bool update_is_active(enum api_job_update_status s)
 {
-    for (size_t i = 0; i < N_ACTIVE; i++)
-        if (active[i] == s) return true;
-    return false;
+    return update_in(s, UPDATES_ACTIVE);
+}
+
+enum status update_summaries(struct cluster *c, struct api_job_update_query q, uint32_t states,
+                             struct api_get_job_update_summaries_result *ret)
+{
+    enum api_job_update_status statuses[UPDATE_STATES];
+    if (states) THRIFT_SET(&q, update_statuses, statuses);
+    for (enum api_job_update_status s = 0; s < UPDATE_STATES; s++)
+        if (update_in(s, states)) statuses[q.n_update_statuses++] = s;
+
+    struct api_get_job_update_summaries_args args = { &q };
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_GET_JOB_UPDATE_SUMMARIES, &args, RPC_REPEAT, &client.arena, &r);
+    const struct api_get_job_update_summaries_result *all = st ? NULL : r->result->get_job_update_summaries_result;
+    *ret = all ? *all : (struct api_get_job_update_summaries_result){ 0 };
+    return st;
 }
 
 enum status update_find_active(struct cluster *c, const struct api_job_key *job, struct api_job_update_key **ret)
 {
     struct api_job_key key = *job;
-    enum api_job_update_status statuses[N_ACTIVE];
-    memcpy(statuses, active, sizeof(statuses));
-    struct api_job_update_query q = {
-        .job_key = &key, .has_update_statuses = true, .n_update_statuses = N_ACTIVE, .update_statuses = statuses
-    };
-    struct api_get_job_update_summaries_args args = { &q };
-    struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_GET_JOB_UPDATE_SUMMARIES, &args, RPC_REPEAT, &client.arena, &r);
-    if (st) return st;
-    const struct api_get_job_update_summaries_result *all = r->result->get_job_update_summaries_result;
-    *ret = all && all->n_update_summaries ? all->update_summaries[0].key : NULL;
-    return STATUS_OK;
+    struct api_get_job_update_summaries_result all;
+    enum status st = update_summaries(c, (struct api_job_update_query){ .job_key = &key }, UPDATES_ACTIVE, &all);
+    *ret = all.n_update_summaries ? all.update_summaries[0].key : NULL;
+    return st;
 }
 
 enum status update_details(struct cluster *c, struct api_job_update_key *key, struct arena *a,

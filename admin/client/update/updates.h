@@ -5,6 +5,9 @@
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/rpc.h"
 
+/* Those that fit the query, and are in this set of core/store/update_status.h; 0: in any state. */
+enum status update_summaries(struct cluster *c, struct api_job_update_query q, uint32_t states,
+                             struct api_get_job_update_summaries_result *ret);
 /* The update of the job that has not ended. NULL if there is none. */
 enum status update_find_active(struct cluster *c, const struct api_job_key *job, struct api_job_update_key **ret);
 /* The whole update. NULL if there is none with this key. */

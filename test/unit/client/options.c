@@ -49,8 +49,6 @@ static enum status parse(const struct verb *v, const char *line)
     char *argv[16];
     int argc = 0;
     bool done;
-    free(o.binds.v);
-    free(o.sources.v);
     memset(&o, 0, sizeof(o));
     client.command = "test";
     snprintf(text, sizeof(text), "%s", line);
@@ -170,8 +168,6 @@ static void test_default_cluster(void **state)
 static int release(void **state)
 {
     (void)state;
-    free(o.binds.v);
-    free(o.sources.v);
     buf_release(&why);
     arena_release(&client.arena);
     return 0;

@@ -193,10 +193,7 @@ static bool convert_string(struct config_value *v)
     v->node.kind = NODE_STRING;
 
     const char *values = strchr(v->type, '=');
-    if (!values) return true;
-    for (struct str rest = str_c(values + 1); rest.n;)
-        if (str_eq(str_cut(&rest, ','), v->node.string)) return true;
-    return false;
+    return !values || is_listed(v->node.string, values + 1);
 }
 
 void config_resolve(struct source *s, struct node *n)

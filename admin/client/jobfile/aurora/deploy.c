@@ -46,27 +46,23 @@ static bool adopt(struct api_job_configuration *job, const struct api_task_confi
     return true;
 }
 
-static enum status adopt_template(struct cluster *c, struct api_job_configuration *job)
+static enum status adopt_deployed(struct cluster *c, struct api_job_configuration *job)
 {
-    struct api_get_jobs_args args = { .owner_role = job->key->role, .job = job->key };
     struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_GET_JOBS, &args, RPC_REPEAT, &client.arena, &r);
-    const struct api_get_jobs_result *all = st ? NULL : r->result->get_jobs_result;
-    for (uint32_t i = 0; all && i < all->n_configs; i++)
-        if (job_key_eq(all->configs[i].key, job->key)) adopt(job, all->configs[i].task_config);
-    return st;
-}
+    struct api_get_jobs_args cron = { .owner_role = job->key->role, .job = job->key };
+    struct api_get_config_summary_args other = { job->key };
+    enum status st = job->cron_schedule.p
+                         ? rpc_ask(c, API_METHOD_GET_JOBS, &cron, RPC_REPEAT, &client.arena, &r)
+                         : rpc_ask(c, API_METHOD_GET_CONFIG_SUMMARY, &other, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
 
-static enum status adopt_instances(struct cluster *c, struct api_job_configuration *job)
-{
-    struct api_get_config_summary_args args = { job->key };
-    struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_GET_CONFIG_SUMMARY, &args, RPC_REPEAT, &client.arena, &r);
-    if (st || !r->result->config_summary_result) return st;
+    const struct api_get_jobs_result *templates = r->result->get_jobs_result;
+    for (uint32_t i = 0; templates && i < templates->n_configs; i++)
+        if (job_key_eq(templates->configs[i].key, job->key)) adopt(job, templates->configs[i].task_config);
 
-    const struct api_config_summary *all = r->result->config_summary_result->summary;
-    for (uint32_t i = 0; all && i < all->n_groups; i++)
-        if (adopt(job, all->groups[i].config)) break;
+    const struct api_config_summary_result *running = r->result->config_summary_result;
+    for (uint32_t i = 0; running && running->summary && i < running->summary->n_groups; i++)
+        if (adopt(job, running->summary->groups[i].config)) break;
     return STATUS_OK;
 }
 
@@ -77,6 +73,6 @@ enum status aurora_job_prepare(struct cluster *c, struct job *job)
     struct api_job_configuration *j = job->description;
     enum status st = registry_resolve_images(c, j->task_config);
     if (!st && job->needs_tier) st = choose_tier(c, j->task_config);
-    if (!st) st = j->cron_schedule.p ? adopt_template(c, j) : adopt_instances(c, j);
+    if (!st) st = adopt_deployed(c, j);
     return st ? STATUS_CONFIG : STATUS_OK;
 }

@@ -54,11 +54,10 @@ static const char *authorize(CURL *h, const char *challenge)
     }
 
     struct buf body = { 0 };
-    const char *error = request(h, url, &body), *at, *why;
-    const struct node *token = node_member(node_parse(str_c(buf_cstr(&body)), &client.arena, &at, &why), "token");
+    const char *error = request(h, url, &body);
+    const struct node *token = node_member(node_read(buf_take(&body, &client.arena), &client.arena), "token");
     curl_easy_setopt(h, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
     curl_easy_setopt(h, CURLOPT_XOAUTH2_BEARER, token ? token->string.p : NULL);
-    buf_release(&body);
     return error;
 }
 
@@ -108,8 +107,7 @@ enum status registry_resolve_images(const struct cluster *c, struct api_task_con
 {
     struct buf json = { 0 };
     json_write(&json, &api_task_config_desc, task, JSON_PLAIN);
-    const char *original = arena_str(&client.arena, str_c(buf_cstr(&json))).p, *text = original;
-    buf_release(&json);
+    const char *original = buf_take(&json, &client.arena).p, *text = original;
 
     /* A template can be in any string of the task. Neither it nor its value needs escapes in JSON. */
     for (const char *at; (at = strstr(text, TEMPLATE_START));) {

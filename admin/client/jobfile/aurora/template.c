@@ -131,9 +131,8 @@ static struct str expand(struct expansion *e, const struct node *n, struct str t
         if (copied == text.p) break;
 
         buf_add(&out, copied, (size_t)(text.p + text.n - copied));
-        text = arena_str(&client.arena, (struct str){ buf_cstr(&out), (uint32_t)out.len });
         e->bytes += out.len;
-        buf_release(&out);
+        text = buf_take(&out, &client.arena);
     }
     e->depth--;
     return text;
