@@ -4,7 +4,7 @@ import { createRoot } from "react-dom/client";
 import { startLive, useCluster } from "./lib/live.js";
 import { followLoginOfOtherTabs, useLogin } from "./lib/login";
 import { parseAddress, startRoutes, useAddress } from "./lib/route.js";
-import { Note, Panel } from "./parts/basics.jsx";
+import { Notice } from "./parts/basics.jsx";
 import { Head, Top } from "./parts/frame.jsx";
 import { Shapes } from "./parts/icons.jsx";
 import { LoginTrouble } from "./parts/login";
@@ -44,11 +44,9 @@ const PAGES = {
 const Nothing = () => (
     <>
         <Head title="There is no such page" answer="Check the address." />
-        <Panel>
-            <Note icon="waiting" title="Where to go from here">
-                <a href="/scheduler">The cluster</a> shows what needs attention.
-            </Note>
-        </Panel>
+        <Notice title="Where to go from here">
+            <a href="/scheduler">The cluster</a> shows what needs attention.
+        </Notice>
     </>
 );
 
@@ -59,14 +57,12 @@ class Guard extends Component {
     render() {
         if (!this.state.error) return this.props.children;
         return (
-            <Panel>
-                <Note icon="failed" title="This page failed to render">
-                    <p>Reload it to try again. The browser console has details for a bug report.</p>
-                    <p>
-                        <a href="/index.html">The list of links</a> and the command line still work.
-                    </p>
-                </Note>
-            </Panel>
+            <Notice icon="failed" title="This page failed to render">
+                <p>Reload it to try again. The browser console has details for a bug report.</p>
+                <p>
+                    <a href="/index.html">The list of links</a> and the command line still work.
+                </p>
+            </Notice>
         );
     }
 }

@@ -2,7 +2,7 @@
 //
 // A tab sends {want: {kinds, role, job}, headers} or {bye: true}. It gets {state}, at once and whenever it changes, and
 // {events: [...]} with what it wants. The state is {live, since, hello, gap}: `gap` grows when events may have been missed.
-import { readEvents } from "./lib/event-stream";
+import { readEvents, wants } from "./lib/event-stream";
 
 const KINDS = ["task", "update", "host", "job"];
 const SILENCE_MS = 40000;
@@ -20,12 +20,6 @@ function setState(change) {
     if ("live" in change && change.live !== state.live) change.since = Date.now();
     state = { ...state, ...change };
     for (const port of tabs.keys()) port.postMessage({ state });
-}
-
-function wants(want, e) {
-    if (want.kinds && !want.kinds.includes(e.kind)) return false;
-    if (want.role && e.role && e.role !== want.role) return false;
-    return !want.job || !e.role || `${e.role}/${e.environment}/${e.name}` === want.job;
 }
 
 function flush() {

@@ -2,7 +2,7 @@
 import { call, callFull } from "./api.js";
 import type { JobDiff, JobKey } from "./deploy";
 import { jobKey, jobName } from "./jobs.js";
-import { useEvents, usePoll, useRead } from "./live.js";
+import { useCall, useFollowing, useRead } from "./live.js";
 import type { CallPlan } from "./plan";
 import type { TaskExit } from "./status";
 
@@ -113,9 +113,7 @@ export const hasRecovered = (app: ApplicationDetails, status: Status) =>
 export function useApplications(role = "", job?: JobKey): Application[] {
     const filter = role ? { role } : {};
     const args = job ? { job: jobKey(job) } : filter;
-    const read = useRead(() => call("listApplications", args), [role, job && jobName(job)], 3000);
-    useEvents({ ...filter, kinds: ["job", "update"] }, read.reload);
-    usePoll(read.reload);
+    const read = useFollowing(useCall("listApplications", args, 3000), { ...filter, kinds: ["job", "update"] });
     return (read.data as { applications: Application[] } | null)?.applications ?? [];
 }
 
@@ -132,8 +130,7 @@ export function useApplication(key: JobKey, number: number) {
     };
     const read = useRead(ask, [jobName(key), number]);
     const data = read.data as Awaited<ReturnType<typeof ask>> | null;
-    useEvents({ role: key.role }, read.reload);
-    usePoll(read.reload, ACTIVE_POLL_MS);
+    useFollowing(read, { role: key.role }, ACTIVE_POLL_MS);
     return { ...read, data };
 }
 

@@ -20,3 +20,10 @@ export async function readEvents(body: ReadableStream<Uint8Array>, onEvent: (e: 
         for (const block of blocks) onEvent(parseEvent(block));
     }
 }
+
+/** Whether a tab or a part of a page wants this event. want: {kinds, role, job}; job is "role/env/name". */
+export function wants(want: { kinds?: string[]; role?: string; job?: string }, e: Record<string, string>) {
+    if (want.kinds && !want.kinds.includes(e.kind)) return false;
+    if (want.role && e.role && e.role !== want.role) return false;
+    return !want.job || !e.role || `${e.role}/${e.environment}/${e.name}` === want.job;
+}

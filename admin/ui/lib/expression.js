@@ -84,21 +84,18 @@ export function parseExpression(text, names = new Set()) {
     }
 
     function sum() {
-        skip();
         let left = operand();
         for (;;) {
             skip();
             const op = OPERATORS[text[at]];
             if (!op) return left;
             at++;
-            skip();
             const [a, b] = [left, operand()];
             left = { of: (rows, i) => op(a.of(rows, i), b.of(rows, i)) };
         }
     }
 
     const whole = sum();
-    skip();
     if (at < text.length) fail("An operator is missing");
     return { text, vars: [...vars], of: whole.of };
 }

@@ -2,13 +2,13 @@
 import { call } from "./api.js";
 import type { JobKey } from "./deploy";
 import { count } from "./format.js";
+import { grouped } from "./grouped";
 import { jobUrl } from "./jobs.js";
 import { usePoll, useRead } from "./live.js";
 
 export interface Row {
     startMs: number;
     cpus?: number;
-    peakCpus?: number;
     ramMb?: number;
     peakRamMb?: number;
     ramLimitMb?: number;
@@ -71,9 +71,8 @@ export function sumRows(rows: Row[]): Row {
 
 function joined(all: History[]): History {
     if (all.length === 1) return all[0];
-    const byStart = new Map<number, Row[]>();
-    for (const row of all.flatMap((history) => history.rows))
-        byStart.set(row.startMs, [...(byStart.get(row.startMs) ?? []), row]);
+    const rows = all.flatMap((history) => history.rows);
+    const byStart = grouped(rows, (row) => row.startMs);
     return { ...all[0], rows: [...byStart.values()].map(sumRows), jobs: all.flatMap((history) => history.jobs) };
 }
 

@@ -1,4 +1,5 @@
 // What the tasks of a job say about its instances.
+import { grouped } from "./grouped";
 import { ACTIVE, ENDED, family } from "./states.js";
 import { plainMessage } from "./messages";
 
@@ -66,13 +67,10 @@ export function instancesOf(tasks, { keepsEnded, status, now = Date.now() }) {
     const verdicts = verdictsOf(status);
     const failing = new Set([...verdicts.values()].filter((v) => v.state === "FAILING").map((v) => v.instanceId));
     const latest = new Map();
-    const failed = new Map(); // instance -> its failures within the hour, newest first
-    const ended = [];
+    const ended = [...tasks.values()].filter((t) => ENDED.has(t.status)).sort((a, b) => b.at - a.at);
+    const recentFailures = ended.filter((t) => hasFailed(t) && t.at > now - HOUR_MS);
+    const failed = grouped(recentFailures, (t) => t.instance);
     for (const t of tasks.values()) {
-        if (ENDED.has(t.status)) {
-            ended.push(t);
-            if (hasFailed(t) && t.at > now - HOUR_MS) failed.set(t.instance, [...(failed.get(t.instance) ?? []), t]);
-        }
         const other = latest.get(t.instance);
         if (
             !other ||
@@ -85,13 +83,12 @@ export function instancesOf(tasks, { keepsEnded, status, now = Date.now() }) {
     const extras = []; // of update.surge: they are not part of the job's size
     for (const task of latest.values()) {
         if (!isActive.has(task.status) && !keepsEnded) continue;
-        const failures = (failed.get(task.instance) ?? []).sort((a, b) => b.at - a.at);
+        const failures = failed.get(task.instance) ?? [];
         const verdict = verdicts.get(task.id);
         const state = isActive.has(task.status) && failing.has(task.instance) ? "failed" : family(task.status);
         (verdict?.extra ? extras : instances).push({ number: task.instance, task, failures, state, verdict });
     }
     instances.sort((a, b) => a.number - b.number);
-    ended.sort((a, b) => b.at - a.at);
     extras.sort((a, b) => a.number - b.number);
     return { instances, extras, ended };
 }
@@ -104,11 +101,7 @@ export function countStates(instances) {
 
 /** Instances by the same cause, those with most first: [{why, state, instances}]. */
 export function groupBy(instances, why) {
-    const groups = new Map();
-    for (const i of instances) {
-        const text = why(i);
-        if (!groups.has(text)) groups.set(text, { why: text, state: i.state, instances: [] });
-        groups.get(text).instances.push(i);
-    }
-    return [...groups.values()].sort((a, b) => b.instances.length - a.instances.length);
+    return [...grouped(instances, why)]
+        .map(([text, members]) => ({ why: text, state: members[0].state, instances: members }))
+        .sort((a, b) => b.instances.length - a.instances.length);
 }

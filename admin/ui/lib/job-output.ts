@@ -2,6 +2,7 @@
 import { useEffect, useRef, useState } from "react";
 import { get } from "./api.js";
 import { ESCAPES, findOutputs, outputUrl, sandboxOf, STREAMS } from "./output.js";
+import { repeat } from "./repeat";
 import { ENDED } from "./states.js";
 import type { Task } from "./task-history";
 
@@ -200,12 +201,12 @@ export function useJobOutput(tasks: Task[], search: Search): JobOutput | null {
     }, [tasks]);
 
     useEffect(() => {
-        const control = new AbortController();
-        const { signal } = control;
         let readings = new Map<string, Reading | undefined>();
-        let timer: ReturnType<typeof setTimeout>;
+        let isFirst = true;
 
-        const round = async () => {
+        return repeat(async (signal) => {
+            if (document.hidden && !isFirst) return PAUSE_MS;
+            isFirst = false;
             const oldestFirst = wanted.current.slice(0, mostTasks(search)).sort((a, b) => startOf(a) - startOf(b));
             readings = new Map(oldestFirst.map((task) => [task.id, readings.get(task.id)]));
             const queue = oldestFirst.filter((task) => !readings.get(task.id)?.isOver);
@@ -214,19 +215,11 @@ export function useJobOutput(tasks: Task[], search: Search): JobOutput | null {
                     readings.set(task.id, await readTask(task, search, signal, readings.get(task.id)));
             };
             await Promise.all(Array.from({ length: READERS }, work));
-            if (signal.aborted) return;
+            if (signal.aborted) return false;
 
             setResult({ search, output: merge([...readings.values()].filter((reading) => !!reading)) });
-            if (search.toMs > Date.now()) pause();
-        };
-        const pause = () => {
-            timer = setTimeout(() => (document.hidden ? pause() : round()), PAUSE_MS);
-        };
-        round();
-        return () => {
-            control.abort();
-            clearTimeout(timer);
-        };
+            return search.toMs > Date.now() && PAUSE_MS;
+        });
     }, [search]);
     return result?.search === search ? result.output : null;
 }

@@ -1,8 +1,9 @@
 // What the pages know of the event stream, which a worker holds open for all tabs. See worker.js.
 import { useEffect, useRef, useState, useSyncExternalStore } from "react";
-import { server } from "./api.js";
+import { call, server } from "./api.js";
 import { loginHeaders } from "./credentials";
 import { leaderOf, watchElsewhere } from "./elsewhere.js";
+import { wants } from "./event-stream";
 
 let state = { live: false, since: Date.now(), hello: null, gap: 0 };
 const watchers = new Set(); // of the state
@@ -16,8 +17,8 @@ function open() {
 
 /** One answer for the worker: the widest of what the parts of this page want, and the login. */
 export function sendWants() {
-    const wants = [...listeners].map((l) => l.want);
-    const same = (member) => (wants.every((w) => w[member] === wants[0]?.[member]) ? wants[0]?.[member] : undefined);
+    const all = [...listeners].map((l) => l.want);
+    const same = (member) => (all.every((w) => w[member] === all[0]?.[member]) ? all[0]?.[member] : undefined);
     port?.postMessage({ want: { role: same("role"), job: same("job") }, headers: loginHeaders() });
 }
 
@@ -31,13 +32,7 @@ function onMessage({ data }) {
 }
 
 function deliver({ want, onEvents }, events) {
-    const mine = events.filter(
-        (e) =>
-            (!want.kinds || want.kinds.includes(e.kind)) &&
-            (!e.role ||
-                ((!want.role || e.role === want.role) &&
-                    (!want.job || `${e.role}/${e.environment}/${e.name}` === want.job))),
-    );
+    const mine = events.filter((e) => wants(want, e));
     if (mine.length) onEvents(mine);
 }
 
@@ -194,6 +189,10 @@ export function useRead(read, deps, pauseMs = 1000) {
     };
 }
 
+/** useRead() of a call, which is made anew when its arguments change. Without arguments, the data is null. */
+export const useCall = (method, args, pauseMs = 1000) =>
+    useRead(() => (args ? call(method, args) : null), [args], pauseMs);
+
 /** The time, each `ms` anew. */
 export function useNow(ms = 10000) {
     const [now, setNow] = useState(Date.now());
@@ -212,4 +211,11 @@ export function usePoll(reload, ms = 10000) {
         const timer = setInterval(() => state.live && latest.current(), ms);
         return () => clearInterval(timer);
     }, [ms]);
+}
+
+/** Repeats a useRead() after each wanted event, and polls it too. Returns it. */
+export function useFollowing(read, want, pollMs = 10000) {
+    useEvents(want, read.reload);
+    usePoll(read.reload, pollMs);
+    return read;
 }

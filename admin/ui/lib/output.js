@@ -2,6 +2,7 @@
 import { useEffect, useState } from "react";
 import { get } from "./api.js";
 import { count, megabytes } from "./format.js";
+import { repeat } from "./repeat";
 
 const KEPT = 400000; // characters; the rest is in the download
 const PAUSE_MS = 1000;
@@ -30,8 +31,6 @@ export function useOutput(taskId, files, { length = 65536, own = 1, sidecar = ""
     useEffect(() => {
         setState({ text: null, error: null });
         if (!taskId || !files.length) return;
-        let gone = false;
-        let timer = null;
         let text = null;
         let lastFile = null; // of the end of the text
         let removed = 0;
@@ -57,8 +56,8 @@ export function useOutput(taskId, files, { length = 65536, own = 1, sidecar = ""
             }
             return piece.next !== offset && piece.next < piece.size;
         };
-        const read = async () => {
-            if (document.hidden && text !== null) return again();
+        return repeat(async (signal) => {
+            if (document.hidden && text !== null) return PAUSE_MS;
             const errors = [];
             let hasMore = false;
             for (const file of files) {
@@ -68,23 +67,15 @@ export function useOutput(taskId, files, { length = 65536, own = 1, sidecar = ""
                     errors.push(error);
                 }
             }
-            if (gone) return;
+            if (signal.aborted) return false;
 
             // One missing file is no error while another is there.
             const allAreMissing = errors.length === files.length && errors.every((e) => e.status === 404);
             const error = (allAreMissing ? errors[0] : errors.find((e) => e.status !== 404)) ?? null;
             setState((old) => (old.text === text && old.error === error ? old : { text, error, removed }));
-            if (hasMore) read();
-            else if (!allAreMissing) again();
-        };
-        const again = () => {
-            timer = setTimeout(read, PAUSE_MS);
-        };
-        read();
-        return () => {
-            gone = true;
-            clearTimeout(timer);
-        };
+            if (hasMore) return 0;
+            return !allAreMissing && PAUSE_MS;
+        });
     }, [taskId, JSON.stringify(files), length, own, sidecar]);
     return state;
 }

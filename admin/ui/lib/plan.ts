@@ -1,9 +1,9 @@
 // The scheduler's plan of a call. The types follow api.thrift. No page works out for itself what a call will do.
 import { callFull } from "./api.js";
-import { useEvents, usePoll, useRead } from "./live.js";
+import { useFollowing, useRead } from "./live.js";
 
 /** Not every change has an event. */
-const POLL_MS = 2000;
+export const PLAN_POLL_MS = 2000;
 const PAUSE_MS = 300;
 const WARNING = /^warning: /i;
 
@@ -35,12 +35,6 @@ export const withConsent = (method: string, plan?: CallPlan) =>
 export const hasStep = (plan: CallPlan | undefined, ...kinds: PlanStep["kind"][]) =>
     !!plan?.steps.some(({ kind }) => kinds.includes(kind));
 
-/** Repeats the read for as long as its component is shown. */
-export function useFollowing(reload: () => void) {
-    useEvents({}, reload);
-    usePoll(reload, POLL_MS);
-}
-
 /** Follows the dry run of the call, unless `args` is null. It has no outcome until the scheduler has seen these `args`. */
 export function usePlan(method: string, args: object | null) {
     const key = JSON.stringify([method, args]);
@@ -53,8 +47,7 @@ export function usePlan(method: string, args: object | null) {
             return { key, rejection: (error as Error).message };
         }
     };
-    const read = useRead(ask, [key], PAUSE_MS);
-    useFollowing(read.reload);
+    const read = useFollowing(useRead(ask, [key], PAUSE_MS), {}, PLAN_POLL_MS);
     const outcome = read.data as Outcome | null;
     const { plan, warnings = [], rejection } = outcome?.key === key ? outcome : ({} as Outcome);
 

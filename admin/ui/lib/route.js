@@ -50,26 +50,23 @@ function schedulerPage(parts, query) {
     return id ? { page: "nothing" } : { page: "update", job, id: what }; // as in Java Aurora up to 0.8
 }
 
+function pageOf({ pathname, searchParams }) {
+    let first, rest;
+    try {
+        [first, ...rest] = pathname.split("/").filter(Boolean).map(decodeURIComponent);
+    } catch {
+        return { page: "nothing" };
+    }
+
+    if (first === "updates") return { page: "updates" };
+    if (first === "graphview") return { page: "statistics" };
+    if (first !== "applications") return schedulerPage(rest, searchParams);
+    const [role, environment, name] = rest;
+    return { page: rest.length === 3 ? "application" : "nothing", application: { role, environment, name } };
+}
+
 /** "/scheduler/ads/prod/bidder/17" is {page: "instance", job: {...}, instance: 17}. */
 export function parseAddress(address) {
     const url = new URL(address, "http://here");
-    let parts;
-    try {
-        parts = url.pathname.split("/").filter(Boolean).map(decodeURIComponent);
-    } catch {
-        return { page: "nothing", query: url.searchParams };
-    }
-    const [first, ...rest] = parts;
-    if (first === "applications") {
-        const [role, environment, name] = rest;
-        const page = rest.length === 3 ? "application" : "nothing";
-        return { page, application: { role, environment, name }, query: url.searchParams };
-    }
-    const found =
-        first === "updates"
-            ? { page: "updates" }
-            : first === "graphview"
-              ? { page: "statistics" }
-              : schedulerPage(rest, url.searchParams);
-    return { ...found, query: url.searchParams };
+    return { ...pageOf(url), query: url.searchParams };
 }

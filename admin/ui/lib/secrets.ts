@@ -1,8 +1,7 @@
 // Stored secrets. The types follow api.thrift; no response has a value.
-import { call } from "./api.js";
 import { shellWord } from "./commands";
 import type { JobKey } from "./deploy";
-import { useEvents, usePoll, useRead } from "./live.js";
+import { useCall, useFollowing } from "./live.js";
 
 export interface Secret {
     role: string;
@@ -36,8 +35,5 @@ export function secretArgument(cluster: string, { role, name, environment }: Pat
 /** Of a role, or with "" of all. Setting a secret is no event, so the list is polled. */
 export function useSecrets(role: string, environment?: string) {
     const filter = role ? { role } : {};
-    const read = useRead(() => call("listSecrets", { ...filter, environment }), [role, environment], 5000);
-    useEvents({ ...filter, kinds: ["job"] }, read.reload);
-    usePoll(read.reload);
-    return read;
+    return useFollowing(useCall("listSecrets", { ...filter, environment }, 5000), { ...filter, kinds: ["job"] });
 }

@@ -1,8 +1,7 @@
 // The scheduler's verdicts on jobs and on the cluster. The types follow api.thrift.
-import { call } from "./api.js";
 import type { JobDiff, JobKey } from "./deploy";
 import { jobKey, jobName } from "./jobs.js";
-import { useEvents, usePoll, useRead } from "./live.js";
+import { useCall, useFollowing } from "./live.js";
 
 export interface TaskExit {
     taskId: string;
@@ -77,19 +76,12 @@ export interface JobHistory {
 
 /** `isWanted` is false for an unknown job, which the scheduler would reject. Without `instances`, all are read. */
 export function useJobStatus(job: JobKey, isWanted: boolean, instances?: number[]) {
-    const selection = instances ? { instances } : {};
-    const read = () => (isWanted ? call("getJobStatus", { job: jobKey(job), ...selection }) : null);
-    const status = useRead(read, [jobName(job), isWanted, instances], 1000);
-    useEvents({ job: jobName(job) }, status.reload);
-    usePoll(status.reload);
-    return status;
+    const status = useCall("getJobStatus", isWanted && { job: jobKey(job), instances });
+    return useFollowing(status, { job: jobName(job) });
 }
 
 /** The jobs of a role, or of all roles, that need attention, and the maintenance that Mesos has announced. */
 export function useClusterStatus(role = "") {
     const filter = role ? { role } : {};
-    const status = useRead(() => call("getClusterStatus", filter), [role], role ? 3000 : 10000);
-    useEvents(filter, status.reload);
-    usePoll(status.reload);
-    return status.data;
+    return useFollowing(useCall("getClusterStatus", filter, role ? 3000 : 10000), filter).data;
 }

@@ -1,9 +1,8 @@
 // What the stored tasks of a job ran, and why they stopped. The types follow api.thrift.
 import { useMemo } from "react";
-import { call } from "./api.js";
 import type { JobKey } from "./deploy";
 import { jobKey, jobName } from "./jobs.js";
-import { useEvents, useRead } from "./live.js";
+import { useCall, useEvents } from "./live.js";
 import { word } from "./states.js";
 
 /** As fromTask() returns it. */
@@ -32,8 +31,7 @@ export interface TaskHistory {
 
 /** `isWanted` is false for an unknown job, which the scheduler would reject. */
 export function useTaskHistory(job: JobKey, isWanted: boolean): TaskHistory {
-    const ask = () => (isWanted ? call("getTaskHistory", { job: jobKey(job) }) : null);
-    const read = useRead(ask, [jobName(job), isWanted], 1000);
+    const read = useCall("getTaskHistory", isWanted && { job: jobKey(job) });
     useEvents({ job: jobName(job), kinds: ["task"] }, read.reload);
     const data = read.data as { tasks: Origin[]; completeSinceMs?: number } | null;
     return useMemo(

@@ -1,6 +1,7 @@
 // One trouble is one row: the symptoms of a job are merged, and so are a failed release and what it has left behind.
 import type { Application } from "./applications";
 import type { JobKey } from "./deploy";
+import { grouped } from "./grouped";
 import { jobName } from "./jobs.js";
 
 export interface JobTrouble {
@@ -44,12 +45,8 @@ function releaseBehind(row: JobTrouble, rows: JobTrouble[], applications: Applic
 }
 
 export function mergeTroubles(rows: JobTrouble[], applications: Application[]): JobTrouble[] {
-    const groups = new Map<string, JobTrouble[]>();
-    for (const row of rows) {
-        const ownKey = SYMPTOMS.includes(row.kind) ? jobName(row.job) : row.key;
-        const key = releaseBehind(row, rows, applications)?.key ?? ownKey;
-        groups.set(key, [...(groups.get(key) ?? []), row]);
-    }
+    const ownKey = (row: JobTrouble) => (isSymptom(row) ? jobName(row.job) : row.key);
+    const groups = grouped(rows, (row) => releaseBehind(row, rows, applications)?.key ?? ownKey(row));
     return [...groups].map(([key, group]) => {
         const [cause, ...also] = group.sort((a, b) => SYMPTOMS.indexOf(a.kind) - SYMPTOMS.indexOf(b.kind));
         return { ...cause, key, also };

@@ -1,6 +1,7 @@
 // What the instances of a job use, as their agents measure it.
 import { useEffect, useState } from "react";
 import { ApiError, get } from "./api.js";
+import { repeat } from "./repeat";
 
 const PAUSE_MS = 5000;
 /** CPU use is the difference of two measurements, so the second one follows sooner. */
@@ -58,22 +59,16 @@ export function withCpus<Usage extends Measurement>(now: Usage, before?: Usage):
 
 /** Reads the path again and again while the tab is visible, also after an error. Returns a function that ends this. */
 export function measure<Result>(path: string, onResult: (result: Result) => void, onError: (message: string) => void) {
-    let timer: ReturnType<typeof setTimeout>;
-    let gone = false;
-    const read = async (pauseMs: number) => {
+    let rounds = 0;
+    return repeat(async (signal) => {
         try {
             const result = document.hidden ? null : await get(path);
-            if (result && !gone) onResult(result);
+            if (result && !signal.aborted) onResult(result);
         } catch (error) {
-            if (!gone) onError((error as ApiError).message);
+            if (!signal.aborted) onError((error as ApiError).message);
         }
-        if (!gone) timer = setTimeout(read, pauseMs, PAUSE_MS);
-    };
-    read(FIRST_PAUSE_MS);
-    return () => {
-        gone = true;
-        clearTimeout(timer);
-    };
+        return rounds++ ? PAUSE_MS : FIRST_PAUSE_MS;
+    });
 }
 
 /** One page of instances, from the number `from`. Null before the first measurement. */

@@ -3,23 +3,23 @@ import { useState } from "react";
 import { hasUnlimitedCpus } from "../lib/agents";
 import { call, get } from "../lib/api.js";
 import { count, megabytes, moment, number, percent } from "../lib/format.js";
-import { instanceUrl, jobKey, jobName } from "../lib/jobs.js";
-import { useCluster, useEvents, usePoll, useRead } from "../lib/live.js";
+import { agentUrl, instanceUrl, jobKey, jobName } from "../lib/jobs.js";
+import { useCall, useEvents, usePoll, useRead } from "../lib/live.js";
 import { ACTIVE, family, word } from "../lib/states.js";
 import { shellWord } from "../lib/commands";
 import { hasStep, usePlan } from "../lib/plan";
 import { useClusterStatus } from "../lib/status";
 import { useDialog } from "../parts/actions.jsx";
-import { Bar, Facts, Name, Note, Panel, ReadError } from "../parts/basics.jsx";
+import { Bar, FactsPanel, Name, Notice, Panel, ReadError } from "../parts/basics.jsx";
 import { useEvenIfBlocked } from "../parts/blocked";
 import { Confirm } from "../parts/dialog.jsx";
 import { Filter, matches } from "../parts/filter.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
-import { special } from "../parts/heat.jsx";
+import { share, special } from "../parts/heat.jsx";
 import { HistoryPanel } from "../parts/history";
 import { Icon } from "../parts/icons.jsx";
 import { LongTable } from "../parts/longtable.jsx";
-import { IfAllowed } from "../parts/login";
+import { AllowedButton, IfAllowed } from "../parts/login";
 import { ConfirmPlan, yesOption } from "../parts/planned";
 
 // The defaults of `aurora agent drain`.
@@ -35,7 +35,7 @@ function requireHost(host, { statuses }) {
     if (!statuses?.length) throw new Error(`Nothing changed: the scheduler has had no offer from ${host}.`);
 }
 
-function Drain({ host, cluster, onClose }) {
+function Drain({ host, cluster }) {
     const blocked = useEvenIfBlocked();
     const planned = usePlan("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS, ...blocked.fields });
     const options = `${yesOption(planned)}${blocked.option} --detach --cluster=${shellWord(cluster)}`;
@@ -52,14 +52,13 @@ function Drain({ host, cluster, onClose }) {
             action="Drain the agent"
             isDanger={hasStep(planned.plan, "HARM", "STOP", "CHANGE")}
             run={async () => requireHost(host, (await planned.run()).result.drainHostsResult)}
-            onClose={onClose}
         >
             {blocked.choice(planned.warnings.length > 0)}
         </ConfirmPlan>
     );
 }
 
-const EndMaintenance = ({ host, cluster, onClose }) => (
+const EndMaintenance = ({ host, cluster }) => (
     <Confirm
         title={`Put ${host} back into service?`}
         steps={[
@@ -70,7 +69,6 @@ const EndMaintenance = ({ host, cluster, onClose }) => (
         keep="Leave it in maintenance"
         action="Put it back"
         run={async () => requireHost(host, await call("endMaintenance", { hosts: { hostNames: [host] } }))}
-        onClose={onClose}
     />
 );
 
@@ -80,17 +78,17 @@ const isInService = (a) => (a.mode ?? "NONE") === "NONE";
 const mayDrain = ({ methods }) => methods.includes("slaDrainHosts") || methods.includes("drainHosts");
 
 function ModeButton({ a, open, className }) {
-    const props = { host: a.host, cluster: useCluster() };
+    const [label, method, Which] = isInService(a)
+        ? ["Drain…", mayDrain, Drain]
+        : ["Put back…", "endMaintenance", EndMaintenance];
     return (
-        <IfAllowed method={isInService(a) ? mayDrain : "endMaintenance"}>
-            <button className={className} onClick={() => open(isInService(a) ? Drain : EndMaintenance, props)}>
-                {isInService(a) ? "Drain…" : "Put back…"}
-            </button>
-        </IfAllowed>
+        <AllowedButton method={method} className={className} onClick={() => open(Which, { host: a.host })}>
+            {label}
+        </AllowedButton>
     );
 }
 
-const share = (a, r) => (a.total?.[r] ? a.used[r] / a.total[r] : 0);
+const attributesOf = (a) => Object.entries(a.attributes ?? {}).map(([k, v]) => `${k}=${v}`);
 
 const Use = ({ a, r, text }) =>
     a.total ? (
@@ -110,8 +108,7 @@ function fullness(a) {
     return `${percent(a.used.cpus, a.total.cpus)} of its CPUs are reserved.`;
 }
 
-const freeCpus = (a) =>
-    hasUnlimitedCpus(a) ? "no limit" : `${number(a.total.cpus - a.used.cpus)} of ${number(a.total.cpus)}`;
+const unreserved = (a, r, text) => a.total && `${text(a.total[r] - a.used[r])} of ${text(a.total[r])}`;
 
 const State = ({ a }) => {
     const usual = a.problems.length ? ["", "waiting", a.problems[0].title] : ["", "running", "in service"];
@@ -149,10 +146,7 @@ export function AgentTable({ first = "" }) {
     const [text, setText] = useState(first);
     const [open, dialog] = useDialog();
     if (!cluster.data) return <ReadError of={cluster} what="the agents" />;
-    const describe = (a) =>
-        `${a.host} ${a.id ?? ""} ${Object.entries(a.attributes ?? {})
-            .map(([k, v]) => `${k}=${v}`)
-            .join(" ")}`;
+    const describe = (a) => [a.host, a.id, ...attributesOf(a)].join(" ");
     const rows = cluster.data.agents
         .filter((a) => matches(describe(a), text))
         .sort(
@@ -169,23 +163,20 @@ export function AgentTable({ first = "" }) {
             <LongTable
                 label="Agents, those out of service first"
                 rows={rows}
-                head={
-                    <tr>
-                        <th>Host</th>
-                        <th className="w200">State</th>
-                        <th className="num w60 opt">Tasks</th>
-                        <th className="w200 opt">CPUs reserved</th>
-                        <th className="w240 opt mid">Memory reserved</th>
-                        <th className="w160 opt mid">Attributes</th>
-                        <th className="num w100">
-                            <span className="sr">Maintenance</span>
-                        </th>
-                    </tr>
-                }
+                unseen="Maintenance"
+                columns={{
+                    Host: "",
+                    State: "w200",
+                    Tasks: "num w60 opt",
+                    "CPUs reserved": "w200 opt",
+                    "Memory reserved": "w240 opt mid",
+                    Attributes: "w160 opt mid",
+                    Maintenance: "num w100",
+                }}
                 render={(a) => (
                     <tr key={a.id ?? a.host}>
                         <td>
-                            <Name text={a.host} href={`/scheduler?view=agents&host=${encodeURIComponent(a.host)}`} />
+                            <Name text={a.host} href={agentUrl(a.host)} />
                         </td>
                         <td className="one">
                             <State a={a} />
@@ -197,11 +188,7 @@ export function AgentTable({ first = "" }) {
                         <td className="opt mid">
                             <Use a={a} r="ramMb" text={megabytes} />
                         </td>
-                        <td className="opt mid dim one">
-                            {Object.entries(a.attributes ?? {})
-                                .map(([k, v]) => `${k}=${v}`)
-                                .join(", ")}
-                        </td>
+                        <td className="opt mid dim one">{attributesOf(a).join(", ")}</td>
                         <td className="num">
                             <ModeButton a={a} open={open} className="link" />
                         </td>
@@ -215,37 +202,29 @@ export function AgentTable({ first = "" }) {
 
 /** What the drain of the agent waits for. Only an operator may ask. */
 function DrainWait({ host }) {
-    const read = useRead(() => call("maintenanceStatus", { hosts: { hostNames: [host] } }), [host]);
+    const read = useCall("maintenanceStatus", { hosts: { hostNames: [host] } });
     usePoll(read.reload, 1000);
     const why = read.data?.statuses?.[0]?.waitingFor;
-    if (!why) return null;
-    return (
-        <Panel>
-            <Note icon="waiting" title="The drain is waiting">
-                {why}
-            </Note>
-        </Panel>
-    );
+    return why && <Notice title="The drain is waiting">{why}</Notice>;
 }
+
+const factsOf = (a) => [
+    ["Unreserved CPUs", hasUnlimitedCpus(a) ? "no limit" : unreserved(a, "cpus", number)],
+    ["Unreserved memory", unreserved(a, "ramMb", megabytes)],
+    ["Unreserved disk", unreserved(a, "diskMb", megabytes)],
+    ["Mesos maintenance", a.maintenanceMs && `from ${moment(a.maintenanceMs)}`],
+    ...Object.entries(a.attributes ?? {}),
+    ["Id", a.id && <code>{a.id}</code>],
+];
 
 function Agent({ host }) {
     const cluster = useAgents();
-    const tasks = useRead(
-        () => call("getTasksWithoutConfigs", { query: { slaveHosts: [host], statuses: ACTIVE } }),
-        [host],
-        2000,
-    );
+    const tasks = useCall("getTasksWithoutConfigs", { query: { slaveHosts: [host], statuses: ACTIVE } }, 2000);
     useEvents({ kinds: ["task"] }, (events) => events.some((e) => e.host === host) && tasks.reload());
     const [open, dialog] = useDialog();
     const a = cluster.data?.agents.find((x) => x.host === host);
     const list = tasks.data?.tasks ?? [];
-    const answer =
-        a &&
-        (special(a) ? (
-            <b>It is {special(a)[2]}.</b>
-        ) : (
-            <b>{fullness(a)}</b>
-        ));
+    const answer = a && <b>{special(a) ? `It is ${special(a)[2]}.` : fullness(a)}</b>;
     return (
         <>
             <Head crumbs={<Crumbs />} title={host} answer={answer ?? "\u00a0"}>
@@ -257,11 +236,9 @@ function Agent({ host }) {
             </Head>
             <ReadError of={cluster} what="the agent" />
             {a?.problems.map((p) => (
-                <Panel key={p.id}>
-                    <Note icon="waiting" title={p.title}>
-                        {p.reason}
-                    </Note>
-                </Panel>
+                <Notice key={p.id} title={p.title}>
+                    {p.reason}
+                </Notice>
             ))}
             {a?.mode === "DRAINING" && (
                 <IfAllowed method="maintenanceStatus">
@@ -269,11 +246,9 @@ function Agent({ host }) {
                 </IfAllowed>
             )}
             {cluster.data && !a && (
-                <Panel>
-                    <Note icon="waiting" title="No agent has this name">
-                        <a href="/scheduler?view=agents">All agents</a>
-                    </Note>
-                </Panel>
+                <Notice title="No agent has this name">
+                    <a href="/scheduler?view=agents">All agents</a>
+                </Notice>
             )}
             <div className="cols">
                 <Panel title={count(list.length, "task")}>
@@ -296,30 +271,7 @@ function Agent({ host }) {
                     </table>
                     {tasks.data && !list.length && <p className="pf dim">Nothing runs on it.</p>}
                 </Panel>
-                <Panel title="Agent">
-                    <div className="pb">
-                        {a && (
-                            <Facts
-                                facts={[
-                                    ["Unreserved CPUs", a.total && freeCpus(a)],
-                                    [
-                                        "Unreserved memory",
-                                        a.total &&
-                                            `${megabytes(a.total.ramMb - a.used.ramMb)} of ${megabytes(a.total.ramMb)}`,
-                                    ],
-                                    [
-                                        "Unreserved disk",
-                                        a.total &&
-                                            `${megabytes(a.total.diskMb - a.used.diskMb)} of ${megabytes(a.total.diskMb)}`,
-                                    ],
-                                    ["Mesos maintenance", a.maintenanceMs && `from ${moment(a.maintenanceMs)}`],
-                                    ...Object.entries(a.attributes ?? {}),
-                                    ["Id", a.id && <code>{a.id}</code>],
-                                ]}
-                            />
-                        )}
-                    </div>
-                </Panel>
+                <FactsPanel title="Agent" facts={a ? factsOf(a) : []} />
             </div>
             {a && <HistoryPanel host={host} />}
             {dialog}

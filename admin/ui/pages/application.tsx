@@ -13,7 +13,7 @@ import type { ApplicationDetails, Release } from "../lib/applications";
 import type { JobKey } from "../lib/deploy";
 import { count } from "../lib/format.js";
 import { jobUrl } from "../lib/jobs.js";
-import { useCluster, useRead } from "../lib/live.js";
+import { useRead } from "../lib/live.js";
 import { useMay } from "../lib/login";
 import { plainMessage } from "../lib/messages";
 import { useClusterStatus } from "../lib/status";
@@ -21,7 +21,7 @@ import { ActionBar } from "../parts/action-bar";
 import { useDialog } from "../parts/actions.jsx";
 import { Addresses, downSentence } from "../parts/applications";
 import { JobsBackups } from "../parts/backups";
-import { Name, Note, Panel, ReadError } from "../parts/basics.jsx";
+import { Name, Note, PaddedPanel, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { HistoryPanel } from "../parts/history";
 import { Icon } from "../parts/icons.jsx";
@@ -94,21 +94,18 @@ function ReleaseRow({ app, release, children }: { app: ApplicationDetails; relea
     );
 }
 
-type Open = (dialog: unknown, props: object) => void;
-
 function abortObstacle({ state, revertsTo }: Release) {
     if (revertsTo) return "a revert cannot be aborted";
     return state === "ROLLING_BACK" && "the release is being rolled back";
 }
 
 export function ApplicationPage({ application, query }: { application: JobKey; query: URLSearchParams }) {
-    const cluster = useCluster();
     const wanted = Number(query.get("release"));
     const read = useApplication(application, wanted);
     const status = useClusterStatus(application.role);
     const scope = { role: application.role, environment: application.environment };
     const may = useMay(scope);
-    const [open, dialog] = useDialog() as [Open, ReactNode];
+    const [open, dialog] = useDialog();
     const head = {
         crumbs: <Crumbs role={undefined} job={application} isBelow={false} />,
         title: application.name,
@@ -128,7 +125,7 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
     if (query.has("new")) return <NextRelease app={app} />;
 
     const ask = (which: unknown, about?: Release) => () =>
-        open(which, { app, release: about, cluster, onDone: read.reloadNow });
+        open(which, { app, release: about, onDone: read.reloadNow });
     const [active, target] = [numbered(app.activeRelease), numbered(revertOffer(app))];
     const down = servicesDown(app, status);
     const hasFailed = app.state === "RELEASE_FAILED";
@@ -212,11 +209,9 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
                 </div>
                 <div className="stack loose">
                     {app.addresses.length > 0 && (
-                        <Panel title="Addresses">
-                            <div className="pb">
-                                <Addresses urls={app.addresses} />
-                            </div>
-                        </Panel>
+                        <PaddedPanel title="Addresses">
+                            <Addresses urls={app.addresses} />
+                        </PaddedPanel>
                     )}
                     <Jobs app={app} down={down} />
                     <JobsBackups jobs={app.jobs.map((job) => job.key)} />

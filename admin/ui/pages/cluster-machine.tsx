@@ -1,9 +1,9 @@
 // One server: how full is the machine really, and what fills it?
-import { useState } from "react";
 import { clock, count, megabytes, percent } from "../lib/format.js";
 import { diskConsumers, imagesOf, jobsUsing, sumOf, useMachine } from "../lib/machine";
 import type { Consumer, Machine, VolumeUse } from "../lib/machine";
-import { Name, Note, Panel, Quota } from "../parts/basics.jsx";
+import { Name, Note, PaddedPanel, Panel, Quota } from "../parts/basics.jsx";
+import { useSwitch } from "../parts/few";
 
 const FEW = 5;
 const TIGHT = 0.9;
@@ -111,7 +111,7 @@ function Cpu({ machine, showsAll }: ColumnProps) {
 
 export function MachinePanel(props: Props) {
     const { machine, error } = useMachine();
-    const [showsAll, setShowsAll] = useState(false);
+    const [showsAll, toggle] = useSwitch("List everything", "Only the largest", "link small");
     if (!machine && !error) return null;
     if (!machine) {
         return (
@@ -123,19 +123,13 @@ export function MachinePanel(props: Props) {
         );
     }
 
+    const note = error && `as of ${clock(machine.at)}: ${error}`;
     const column = { ...props, machine, showsAll };
-    const toggle = (
-        <button className="link small" onClick={() => setShowsAll(!showsAll)}>
-            {showsAll ? "Only the largest" : "List everything"}
-        </button>
-    );
     return (
-        <Panel title="This server" note={error && `as of ${clock(machine.at)}: ${error}`} right={toggle}>
-            <div className="pb machine">
-                <Memory {...column} />
-                <Disk {...column} />
-                <Cpu {...column} />
-            </div>
-        </Panel>
+        <PaddedPanel title="This server" note={note} right={toggle} body="machine">
+            <Memory {...column} />
+            <Disk {...column} />
+            <Cpu {...column} />
+        </PaddedPanel>
     );
 }

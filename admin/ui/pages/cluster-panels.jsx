@@ -7,8 +7,20 @@ import { useEvents, useRead } from "../lib/live.js";
 import { explain, lacks, sentence } from "../lib/reasons.js";
 import { ENDED, family, updateIcon, updateWord, word } from "../lib/states.js";
 import { byUser, plainMessage } from "../lib/messages";
-import { Choice, Feed, FeedItem, JobLink, Name, Panel, Quota, ReadError, Table } from "../parts/basics.jsx";
+import {
+    Choice,
+    Feed,
+    FeedItem,
+    JobLink,
+    Name,
+    PaddedPanel,
+    Panel,
+    Quota,
+    ReadError,
+    Table,
+} from "../parts/basics.jsx";
 import { TaskChart } from "../parts/chart.jsx";
+import { useFew } from "../parts/few";
 import { useHeld } from "../parts/held.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { mostFree } from "./cluster-troubles.jsx";
@@ -42,22 +54,13 @@ export function TasksPanel() {
 }
 
 export function WaitingPanel({ waiting, now }) {
-    const [all, setAll] = useState(false);
+    const [shown, toggle] = useFew(waiting, 6, { most: 200, more: "All reasons", fewer: "Fewer reasons" });
     const tasks = waiting.reduce((sum, w) => sum + w.tasks, 0);
     if (!tasks) return null;
     return (
-        <Panel
-            title={`${count(tasks, "task")} ${tasks === 1 ? "waits" : "wait"}`}
-            right={
-                waiting.length > 6 && (
-                    <button className="link small" onClick={() => setAll(!all)}>
-                        {all ? "Fewer reasons" : "All reasons"}
-                    </button>
-                )
-            }
-        >
+        <Panel title={`${count(tasks, "task")} ${tasks === 1 ? "waits" : "wait"}`} right={toggle}>
             <Table className="list" columns={{ Job: "w35", Tasks: "num w60", Why: "", Since: "num w80 opt" }}>
-                {waiting.slice(0, all ? 200 : 6).map((w, i) => (
+                {shown.map((w, i) => (
                     <tr key={jobName(w) + i}>
                         <td>
                             <JobLink job={w} />
@@ -137,23 +140,12 @@ export const isNews = (c) =>
     ((ENDED.has(c.status) || c.status === "PARTITIONED") && !/^Killed for job update/.test(c.message ?? ""));
 
 export function Changes({ changes }) {
-    const [all, setAll] = useState(false);
-    const [shown, hold, button] = useHeld(changes, (c) => `${c.at}${c.kind}${c.role}${c.name}${c.host}`);
+    const [held, hold, button] = useHeld(changes, (c) => `${c.at}${c.kind}${c.role}${c.name}${c.host}`);
+    const [shown, toggle] = useFew(held, 8, { most: 50, more: "All" });
     return (
-        <Panel
-            title="Latest changes"
-            {...hold}
-            right={
-                button ||
-                (shown.length > 8 && (
-                    <button className="link small" onClick={() => setAll(!all)}>
-                        {all ? "Fewer" : "All"}
-                    </button>
-                ))
-            }
-        >
+        <Panel title="Latest changes" {...hold} right={button || toggle}>
             <Feed>
-                {shown.slice(0, all ? 50 : 8).map((c, i) => (
+                {shown.map((c, i) => (
                     <Change key={`${c.at}-${i}`} c={c} />
                 ))}
             </Feed>
@@ -170,7 +162,7 @@ export function Quotas({ roles }) {
         .sort((a, b) => b.used.cpus / b.quota.cpus - a.used.cpus / a.quota.cpus);
     if (!withQuota.length) return null;
     return (
-        <Panel
+        <PaddedPanel
             title="CPU quota by role"
             right={
                 <a href="/scheduler?view=jobs" className="small">
@@ -178,21 +170,21 @@ export function Quotas({ roles }) {
                 </a>
             }
         >
-            <div className="pb">
-                {withQuota.slice(0, 5).map((r) => (
-                    <Quota
-                        key={r.role}
-                        label={<Name text={r.role} href={roleUrl(r.role)} />}
-                        used={r.used.cpus}
-                        whole={r.quota.cpus}
-                        text={`${number(r.used.cpus)} of ${number(r.quota.cpus)}`}
-                        isTight={r.used.cpus / r.quota.cpus > TIGHT}
-                    />
-                ))}
-            </div>
-        </Panel>
+            {withQuota.slice(0, 5).map((r) => (
+                <Quota
+                    key={r.role}
+                    label={<Name text={r.role} href={roleUrl(r.role)} />}
+                    used={r.used.cpus}
+                    whole={r.quota.cpus}
+                    text={`${number(r.used.cpus)} of ${number(r.quota.cpus)}`}
+                    isTight={r.used.cpus / r.quota.cpus > TIGHT}
+                />
+            ))}
+        </PaddedPanel>
     );
 }
+
+const known = (n) => (n === null ? "–" : number(n));
 
 function replicaIcon(r) {
     if (r.reachable === false || r.behind > FAR_BEHIND) return "stopping";
@@ -215,16 +207,8 @@ export const Replicas = ({ replicas }) => (
                             {r.reachable === false && <span className="tag">unreachable</span>}
                         </span>
                     </td>
-                    <td className="num">{r.position === null ? "–" : number(r.position)}</td>
-                    <td className="num">
-                        {r.behind === null ? (
-                            "–"
-                        ) : r.behind > FAR_BEHIND ? (
-                            <b>{number(r.behind)}</b>
-                        ) : (
-                            number(r.behind)
-                        )}
-                    </td>
+                    <td className="num">{known(r.position)}</td>
+                    <td className={`num ${r.behind > FAR_BEHIND ? "strong" : ""}`}>{known(r.behind)}</td>
                 </tr>
             ))}
         </Table>

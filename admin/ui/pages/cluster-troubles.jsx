@@ -1,5 +1,4 @@
 // What needs attention in the cluster.
-import { useState } from "react";
 import { runningSentence } from "../lib/applications";
 import { count, duration, megabytes, number } from "../lib/format.js";
 import { agentUrl, isProduction, jobName, jobUrl, updateUrl } from "../lib/jobs.js";
@@ -9,6 +8,7 @@ import { byUser, plainMessage } from "../lib/messages";
 import { isSymptom, mergeTroubles } from "../lib/troubles";
 import { unprotectedProduction } from "../parts/backups";
 import { Name } from "../parts/basics.jsx";
+import { useSwitch } from "../parts/few";
 import { useHeld } from "../parts/held.jsx";
 import { Icon } from "../parts/icons.jsx";
 
@@ -185,6 +185,12 @@ export function listTroubles(c, { status, updates, applications, data }, onConfi
     return [...critical, ...down, ...urgent, ...notices, ...others, ...rest];
 }
 
+/** target: an address, or a function. */
+function Opener({ target, ...rest }) {
+    if (typeof target === "string") return <a className="btn s quiet" href={target} {...rest} />;
+    return <button className="btn s quiet" onClick={target} {...rest} />;
+}
+
 const Trouble = ({ t, now }) => (
     <li className={t.isDown ? "down" : undefined}>
         <Icon name={t.icon} />
@@ -204,22 +210,13 @@ const Trouble = ({ t, now }) => (
             ))}
         </p>
         <span className="since">{t.since && duration(now - t.since, true)}</span>
-        {typeof t.open?.[1] === "string" && (
-            <a className="btn s quiet" href={t.open[1]}>
-                {t.open[0]}
-            </a>
-        )}
-        {typeof t.open?.[1] === "function" && (
-            <button className="btn s quiet" onClick={t.open[1]}>
-                {t.open[0]}
-            </button>
-        )}
+        {t.open?.[1] && <Opener target={t.open[1]}>{t.open[0]}</Opener>}
     </li>
 );
 
 export function Troubles({ troubles, now }) {
-    const [all, setAll] = useState(false);
     const [shown, hold, button] = useHeld(troubles, (t) => t.key);
+    const [all, toggle] = useSwitch(`Show all ${shown.length}`, "Show fewer");
     if (!shown.length) return null;
     return (
         <section className="panel" aria-label="Needs attention" {...hold}>
@@ -230,12 +227,7 @@ export function Troubles({ troubles, now }) {
             </ul>
             {(shown.length > MOST_TROUBLES || button) && (
                 <p className="pf">
-                    {button}{" "}
-                    {shown.length > MOST_TROUBLES && (
-                        <button className="link" onClick={() => setAll(!all)}>
-                            {all ? "Show fewer" : `Show all ${shown.length}`}
-                        </button>
-                    )}
+                    {button} {shown.length > MOST_TROUBLES && toggle}
                 </p>
             )}
         </section>

@@ -1,12 +1,13 @@
 // The first page: what is wrong now, and what should I open first?
-import { call, get } from "../lib/api.js";
+import { get } from "../lib/api.js";
 import { useApplications } from "../lib/applications";
 import { count, duration, number } from "../lib/format.js";
 import { jobName } from "../lib/jobs.js";
 import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
 import { useMay } from "../lib/login";
-import { family, FAMILY_WORD } from "../lib/states.js";
+import { family, FAMILY_WORD, UPDATE_ACTIVE } from "../lib/states.js";
 import { useClusterStatus } from "../lib/status";
+import { useUpdates } from "../lib/updates";
 import { ApplicationTable } from "../parts/applications";
 import { BackupsPanel, useStoredData } from "../parts/backups";
 import { Panel, ReadError } from "../parts/basics.jsx";
@@ -72,21 +73,7 @@ function answerFor(troubles, counts, now) {
     ];
 }
 
-function useTroubledUpdates() {
-    const statuses = [
-        "ROLL_FORWARD_PAUSED",
-        "ROLL_BACK_PAUSED",
-        "ROLL_FORWARD_AWAITING_PULSE",
-        "ROLL_BACK_AWAITING_PULSE",
-    ];
-    const updates = useRead(
-        () => call("getJobUpdateSummaries", { jobUpdateQuery: { updateStatuses: statuses, limit: 50 } }),
-        [],
-        2000,
-    );
-    useEvents({ kinds: ["update"] }, (events) => events.some((e) => e.status) && updates.reload());
-    return updates.data?.updateSummaries ?? [];
-}
+const HALTED_UPDATES = { updateStatuses: UPDATE_ACTIVE.filter((status) => /PAUSED|PULSE/.test(status)), limit: 50 };
 
 function AllJobs() {
     const { jobs } = useJobs("");
@@ -103,7 +90,7 @@ export function ClusterPage() {
     });
     const status = useClusterStatus();
     const applications = useApplications();
-    const updates = useTroubledUpdates();
+    const updates = useUpdates(HALTED_UPDATES, 2000).data ?? [];
     const stored = useStoredData();
     const failures = useRead(() => get("/massfailure"), [], 10000);
     const mayConfirm = useMay()((login) => login.mayConfirmMassFailure);

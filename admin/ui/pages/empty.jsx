@@ -3,7 +3,7 @@ import { useState } from "react";
 import { hasUnlimitedCpus } from "../lib/agents";
 import { looksLikeApplication } from "../lib/applications";
 import { count, megabytes, number } from "../lib/format.js";
-import { Choice, Name, Panel, Quota } from "../parts/basics.jsx";
+import { Choice, Name, PaddedPanel, Quota } from "../parts/basics.jsx";
 import { Editor, Verdict } from "../parts/editor.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
@@ -91,53 +91,48 @@ function First({ onApplication }) {
 const freeCpus = (a) => (hasUnlimitedCpus(a) ? "" : `${number(a.total.cpus - a.used.cpus)} CPUs, `);
 const free = (a) => `${freeCpus(a)}${megabytes(a.total.ramMb - a.used.ramMb)} unreserved`;
 
+const Finding = ({ isWell, title, children }) => (
+    <li>
+        <Icon name={isWell ? "running" : "waiting"} />
+        <p>
+            <b>{title}</b>
+            <br />
+            <span className="dim">{children}</span>
+        </p>
+    </li>
+);
+
 function WhatYouHave({ cluster }) {
     const agents = cluster.agents.filter((a) => a.total);
     const current = cluster.replicas.filter((r) => r.reachable !== false && r.behind !== null && r.behind < 1000).length;
+    const copies = count(cluster.replicas.length, "copy", "copies");
     return (
-        <Panel title="What you have">
-            <div className="pb">
-                <ul className="conseq">
-                    <li>
-                        <Icon name={agents.length ? "running" : "waiting"} />
-                        <p>
-                            <b>{agents.length ? "The Mesos master responds" : "No agent has registered yet"}</b>
-                            <br />
-                            <span className="dim">{count(agents.length, "agent")}, nothing runs on them</span>
-                        </p>
-                    </li>
-                    <li>
-                        <Icon name="running" />
-                        <p>
-                            <b>This scheduler is the leader</b>
-                            <br />
-                            <span className="dim">{cluster.scheduler}</span>
-                        </p>
-                    </li>
-                    <li>
-                        <Icon name={current ? "running" : "waiting"} />
-                        <p>
-                            <b>The replicated log is writable</b>
-                            <br />
-                            <span className="dim">
-                                {current} of {count(cluster.replicas.length, "copy", "copies")}{" "}
-                                {current === 1 ? "is" : "are"} current.
-                                {cluster.replicas.length < 3 && " To survive the loss of a machine, run 3 schedulers"}
-                            </span>
-                        </p>
-                    </li>
-                </ul>
-                {agents.slice(0, 4).map((a) => (
-                    <Quota
-                        key={a.id}
-                        label={<Name text={a.host} />}
-                        used={a.used.cpus}
-                        whole={a.total.cpus}
-                        text={free(a)}
-                    />
-                ))}
-            </div>
-        </Panel>
+        <PaddedPanel title="What you have">
+            <ul className="conseq">
+                <Finding
+                    isWell={agents.length > 0}
+                    title={agents.length ? "The Mesos master responds" : "No agent has registered yet"}
+                >
+                    {count(agents.length, "agent")}, nothing runs on them
+                </Finding>
+                <Finding isWell title="This scheduler is the leader">
+                    {cluster.scheduler}
+                </Finding>
+                <Finding isWell={current > 0} title="The replicated log is writable">
+                    {current} of {copies} {current === 1 ? "is" : "are"} current.
+                    {cluster.replicas.length < 3 && " To survive the loss of a machine, run 3 schedulers"}
+                </Finding>
+            </ul>
+            {agents.slice(0, 4).map((a) => (
+                <Quota
+                    key={a.id}
+                    label={<Name text={a.host} />}
+                    used={a.used.cpus}
+                    whole={a.total.cpus}
+                    text={free(a)}
+                />
+            ))}
+        </PaddedPanel>
     );
 }
 
@@ -157,13 +152,11 @@ const Welcome = ({ cluster, volumes, troubles, now, onApplication }) => (
             <WhatYouHave cluster={cluster} />
         </div>
         {cluster.oneServer && <MachinePanel agents={cluster.agents} volumes={volumes} />}
-        <Panel title="Or from the command line">
-            <div className="pb">
-                <pre className="log" tabIndex="0">
-                    {`curl -d '{"job": "www-data/prod/nap", "command": "sleep 600"}' ${location.origin}/api/v1/applyJob`}
-                </pre>
-            </div>
-        </Panel>
+        <PaddedPanel title="Or from the command line">
+            <pre className="log" tabIndex="0">
+                {`curl -d '{"job": "www-data/prod/nap", "command": "sleep 600"}' ${location.origin}/api/v1/applyJob`}
+            </pre>
+        </PaddedPanel>
     </div>
 );
 

@@ -6,8 +6,9 @@ import { sentence } from "../lib/reasons.js";
 import { ENDED, family, word } from "../lib/states.js";
 import { plainMessage } from "../lib/messages";
 import { isFailure, outcomeText } from "../lib/task-history";
-import { Bar, Name, Panel, Table } from "../parts/basics.jsx";
-import { Icon } from "../parts/icons.jsx";
+import { Bar, lead, Name, Panel, Table } from "../parts/basics.jsx";
+import { useFew } from "../parts/few";
+import { Icon, IconWords } from "../parts/icons.jsx";
 
 export const MOST_RUNS = 20;
 const HOUR_MS = 3600000;
@@ -25,13 +26,11 @@ const phasesOf = (t, now) =>
         to: t.events[i + 1]?.timestamp ?? (isOver(t) ? e.timestamp : now),
     }));
 
-function runningTime(t, now) {
-    return phasesOf(t, now).reduce((sum, p) => (p.status === "RUNNING" ? sum + p.to - p.from : sum), 0);
-}
+const timeIn = (statuses, t, now) =>
+    phasesOf(t, now).reduce((sum, p) => (statuses.includes(p.status) ? sum + p.to - p.from : sum), 0);
 
 /** A task with a health check is STARTING until its first success, although its process runs. */
-const processTime = (t, now) =>
-    phasesOf(t, now).reduce((sum, p) => (["STARTING", "RUNNING"].includes(p.status) ? sum + p.to - p.from : sum), 0);
+const processTime = (t, now) => timeIn(["STARTING", "RUNNING"], t, now);
 
 const FILL = { running: "f-ok", killed: "f-done" };
 
@@ -42,6 +41,7 @@ export function Strip({ runs, history, now }) {
     const x = (t) => (100 * (t - from)) / Math.max(1, to - from);
     const failures = runs.filter((t) => isFailure(t, history));
     const wasLost = runs.some((t) => t.status === "LOST" && !isFailure(t, history));
+    const families = [failures.length && "failed", wasLost && "lost", "waiting", "starting", "running"];
     const marks = 6;
     return (
         <div className="pb">
@@ -93,16 +93,7 @@ export function Strip({ runs, history, now }) {
                 ))}
             </div>
             <div className="legend">
-                {failures.length > 0 && (
-                    <span>
-                        <Icon name="failed" /> failed
-                    </span>
-                )}
-                {[...(wasLost ? ["lost"] : []), "waiting", "starting", "running"].map((f) => (
-                    <span key={f}>
-                        <Icon name={f} /> {f}
-                    </span>
-                ))}
+                <IconWords entries={families.filter(Boolean).map((f) => [f])} />
             </div>
         </div>
     );
@@ -111,7 +102,7 @@ export function Strip({ runs, history, now }) {
 /** When the next failure is likely, if the last ones came after similar times. */
 function forecast(failures, current, now) {
     if (isOver(current) || failures.length < 2) return null;
-    const times = failures.map((t) => runningTime(t, now)).filter((ms) => ms > 0);
+    const times = failures.map((t) => timeIn(["RUNNING"], t, now)).filter((ms) => ms > 0);
     if (times.length < 2) return null;
     const [least, most] = [Math.min(...times), Math.max(...times)];
     if (most > 3 * least) return null;
@@ -143,26 +134,11 @@ export function Answer({ current, verdict, runs, history, now }) {
     const state = isUnhealthy(current, verdict) ? "It has been unhealthy" : (VERB[current.status] ?? word(current.status));
     const since = isOver(current) ? ` at ${moment(current.at)}` : ` since ${when(current.at)}`;
     if (failures.length < 2 || verdict?.state !== "FAILING" || isOver(current))
-        return (
-            <>
-                <b>
-                    {state}
-                    {since}.
-                </b>{" "}
-                {isOver(current) && current.message && outcomeText(current, history)}
-            </>
-        );
+        return lead(`${state}${since}.`, isOver(current) && current.message && outcomeText(current, history));
     const often = `has failed ${count(failures.length, "time")} since ${when(Math.min(...failures.map((t) => t.at)))}`;
-    return (
-        <>
-            <b>
-                {current.status === "RUNNING"
-                    ? `It runs now, but ${often}.`
-                    : `It ${often}, and ${THEN[family(current.status)] ?? "stops now"}.`}
-            </b>{" "}
-            {forecast(failures, current, now)}
-        </>
-    );
+    const next = THEN[family(current.status)] ?? "stops now";
+    const main = current.status === "RUNNING" ? `It runs now, but ${often}.` : `It ${often}, and ${next}.`;
+    return lead(main, forecast(failures, current, now));
 }
 
 export function Steps({ task, now, reason }) {
@@ -214,46 +190,40 @@ export function Steps({ task, now, reason }) {
 
 const FEW = 8;
 
-export const Earlier = ({ job, runs, history, now, all, setAll, onOpen }) => (
-    <Panel
-        title="Earlier runs"
-        right={
-            runs.length > FEW && (
-                <button className="link small" onClick={() => setAll(!all)}>
-                    {all ? "Fewer" : `All ${number(runs.length)}`}
-                </button>
-            )
-        }
-    >
-        <Table
-            className="list runs"
-            columns={{
-                Began: "w100",
-                "Ran for": "w100 num",
-                Version: "w80 num opt",
-                Result: "",
-                Host: "w280 opt",
-                Output: "w80 num",
-            }}
-        >
-            {runs.slice(0, all ? 500 : FEW).map((t) => (
-                <tr key={t.id}>
-                    <td className="dim" title={fullTime(beginOf(t))}>
-                        <a href={taskUrl(job, t.id)}>{clock(beginOf(t), true)}</a>
-                    </td>
-                    <td className="num">{duration(processTime(t, now))}</td>
-                    <td className="num opt">{history.origins.get(t.id)?.version}</td>
-                    <td className="full">
-                        <Icon name={family(t.status)} /> {outcomeText(t, history)}
-                    </td>
-                    <td className="opt">{t.host && <Name text={t.host} />}</td>
-                    <td className="num">
-                        <button className="link" onClick={() => onOpen(t)}>
-                            Open
-                        </button>
-                    </td>
-                </tr>
-            ))}
-        </Table>
-    </Panel>
-);
+export function Earlier({ job, runs, history, now, onOpen }) {
+    const [shown, toggle] = useFew(runs, FEW, { most: 500, more: `All ${number(runs.length)}` });
+    return (
+        <Panel title="Earlier runs" right={toggle}>
+            <Table
+                className="list runs"
+                columns={{
+                    Began: "w100",
+                    "Ran for": "w100 num",
+                    Version: "w80 num opt",
+                    Result: "",
+                    Host: "w280 opt",
+                    Output: "w80 num",
+                }}
+            >
+                {shown.map((t) => (
+                    <tr key={t.id}>
+                        <td className="dim" title={fullTime(beginOf(t))}>
+                            <a href={taskUrl(job, t.id)}>{clock(beginOf(t), true)}</a>
+                        </td>
+                        <td className="num">{duration(processTime(t, now))}</td>
+                        <td className="num opt">{history.origins.get(t.id)?.version}</td>
+                        <td className="full">
+                            <Icon name={family(t.status)} /> {outcomeText(t, history)}
+                        </td>
+                        <td className="opt">{t.host && <Name text={t.host} />}</td>
+                        <td className="num">
+                            <button className="link" onClick={() => onOpen(t)}>
+                                Open
+                            </button>
+                        </td>
+                    </tr>
+                ))}
+            </Table>
+        </Panel>
+    );
+}

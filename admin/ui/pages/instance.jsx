@@ -3,18 +3,18 @@ import { useEffect, useState } from "react";
 import { call } from "../lib/api.js";
 import { resourcesOf } from "../lib/config.js";
 import { sidecarNames } from "../lib/sidecars";
-import { count, duration, number } from "../lib/format.js";
+import { count, duration } from "../lib/format.js";
 import { applyEvents, fromTask, verdictsOf } from "../lib/instances.js";
 import { useJobStatus } from "../lib/status";
-import { instanceUrl, jobKey, jobName } from "../lib/jobs.js";
-import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
+import { instanceUrl, jobKey, jobName, jobUrl } from "../lib/jobs.js";
+import { useCall, useEvents, useNow, useRead } from "../lib/live.js";
 import { explain } from "../lib/reasons.js";
 import { whileUpdating } from "../lib/obstacles";
 import { canRestart, family } from "../lib/states.js";
 import { useTaskHistory } from "../lib/task-history";
 import { ActionBar } from "../parts/action-bar";
 import { Kill, useDialog } from "../parts/actions.jsx";
-import { Note, Panel, ReadError } from "../parts/basics.jsx";
+import { Notice, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { Drawer } from "../parts/output.jsx";
 import { Restart } from "../parts/restart";
@@ -33,12 +33,18 @@ async function readRuns(job, instance, taskId) {
     };
 }
 
-function Buttons({ job, cluster, task, status, open }) {
+function Buttons({ job, task, status, open }) {
     const n = task.instance;
-    const common = { job, cluster, all: [n], isPartial: true };
+    const common = { job, all: [n], isPartial: true };
     const exists = (other) =>
         status?.instances.some((i) => i.instanceId === other) ||
         (!status?.perAgent && other >= 0 && other < status?.wanted);
+    const neighbour = (other, text) =>
+        exists(other) && (
+            <a className="btn" href={instanceUrl(job, other)} aria-label={`Instance ${other}`}>
+                {text}
+            </a>
+        );
     const updating = whileUpdating(status);
     const isStopping = family(task.status) === "stopping";
     return (
@@ -62,38 +68,25 @@ function Buttons({ job, cluster, task, status, open }) {
                 },
             ]}
         >
-            {exists(n - 1) && (
-                <a className="btn" href={instanceUrl(job, n - 1)} aria-label={`Instance ${n - 1}`}>
-                    ← {n - 1}
-                </a>
-            )}
-            {exists(n + 1) && (
-                <a className="btn" href={instanceUrl(job, n + 1)} aria-label={`Instance ${n + 1}`}>
-                    {n + 1} →
-                </a>
-            )}
+            {neighbour(n - 1, `← ${n - 1}`)}
+            {neighbour(n + 1, `${n + 1} →`)}
         </ActionBar>
     );
 }
 
 /** The instance with its number, or the one that a task belongs to, with that task as its present run. */
 export function InstancePage({ job, instance, taskId }) {
-    const cluster = useCluster();
     const now = useNow(1000);
     const data = useRead(() => readRuns(job, instance, taskId), [jobName(job), instance, taskId], 2000);
     const [shown, setShown] = useState(null);
-    const [all, setAll] = useState(false); // earlier runs
     const [open, dialog] = useDialog();
     const runs = [...(data.data?.tasks.values() ?? [])].sort(
         (a, b) => !isOver(b) - !isOver(a) || beginOf(b) - beginOf(a),
     );
     const current = (taskId && data.data?.tasks.get(taskId)) || runs[0];
     const n = instance ?? current?.instance;
-    const reasons = useRead(
-        () => (current?.status === "PENDING" ? call("getPendingReason", { query: { taskIds: [current.id] } }) : null),
-        [current?.id, current?.status],
-        3000,
-    );
+    const isPending = current?.status === "PENDING";
+    const reasons = useCall("getPendingReason", isPending && { query: { taskIds: [current.id] } }, 3000);
     const status = useJobStatus(
         job,
         !!current,
@@ -119,17 +112,9 @@ export function InstancePage({ job, instance, taskId }) {
                 />
                 <ReadError of={data} what="the instance" />
                 {data.data && (
-                    <Panel>
-                        <Note icon="waiting" title="No information">
-                            Its job has a{" "}
-                            <a
-                                href={`/scheduler/${[job.role, job.environment, job.name].map(encodeURIComponent).join("/")}`}
-                            >
-                                page
-                            </a>
-                            .
-                        </Note>
-                    </Panel>
+                    <Notice title="No information">
+                        Its job has a <a href={jobUrl(job)}>page</a>.
+                    </Notice>
                 )}
             </>
         );
@@ -148,7 +133,7 @@ export function InstancePage({ job, instance, taskId }) {
                 short={`${job.name} ${n}`}
                 answer={<Answer current={current} verdict={verdict} runs={runs} history={history} now={now} />}
             >
-                <Buttons job={job} cluster={cluster} task={current} status={status} open={open} />
+                <Buttons job={job} task={current} status={status} open={open} />
             </Head>
             {runs.length > 1 && (
                 <Panel
@@ -179,9 +164,7 @@ export function InstancePage({ job, instance, taskId }) {
             {runs.length > 1 && (
                 <Earlier
                     job={job}
-                    all={all}
                     history={history}
-                    setAll={setAll}
                     runs={runs.filter((t) => t !== current)}
                     now={now}
                     onOpen={(task) => setShown({ task })}

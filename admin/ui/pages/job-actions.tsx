@@ -16,7 +16,6 @@ interface Instance {
 
 interface Props {
     job: JobKey;
-    cluster: string;
     instances: Instance[];
     summary: { job: { cronSchedule?: string; cronCollisionPolicy?: string; instanceCount: number } } | null;
     config?: { isService?: boolean };
@@ -27,30 +26,18 @@ interface Props {
     onDone: () => void;
 }
 
-export function restartProps({
-    job,
-    cluster,
-    instances,
-    status,
-}: Pick<Props, "job" | "cluster" | "instances" | "status">) {
+export function restartProps({ job, instances, status }: Pick<Props, "job" | "instances" | "status">) {
     const active = instances.filter((i) => !ENDED.has(i.task.status));
     const all = active.filter((i) => canRestart(i.task.status)).map((i) => i.number);
-    return {
-        job,
-        cluster,
-        all,
-        isPartial: all.length < active.length,
-        isService: status?.isService,
-        watchMs: status?.watchMs,
-    };
+    return { job, all, isPartial: all.length < active.length, isService: status?.isService, watchMs: status?.watchMs };
 }
 
 export function JobActions(props: Props) {
-    const { job, cluster, instances, summary, config, configurations, status, history, open, onDone } = props;
+    const { job, instances, summary, config, configurations, status, history, open, onDone } = props;
     if (!status) return null;
     const all = instances.filter((i) => !ENDED.has(i.task.status)).map((i) => i.number);
     const stopping = instances.filter((i) => i.task.status === "KILLING").length;
-    const common = { job, cluster, all, onDone };
+    const common = { job, all, onDone };
     const restart = restartProps(props);
     const cron = summary?.job.cronSchedule;
     const size = cron ? summary.job.instanceCount : all.length;

@@ -6,7 +6,7 @@ import { jobKey } from "../lib/jobs.js";
 import { useRead } from "../lib/live.js";
 import type { InstanceStatus, JobStatus } from "../lib/status";
 import { Addresses } from "../parts/applications";
-import { Facts, Panel } from "../parts/basics.jsx";
+import { FactsPanel } from "../parts/basics.jsx";
 
 /** Instances whose addresses are listed. The Table view has those of all. */
 const FEW = 3;
@@ -33,16 +33,14 @@ export function AddressPanel({ job, status }: { job: JobKey; status: JobStatus }
     const names = [...new Set(listed.flatMap((i) => Object.keys(i.ports)))].sort();
     const note = available.length > FEW && `The first ${FEW} of ${count(status.available, "instance")} are listed`;
     return (
-        <Panel title="Addresses" note={note}>
-            <div className="pb">
-                <Facts
-                    facts={[
-                        ["Routes", urls.length > 0 && <Addresses urls={urls} />],
-                        ["DNS name", status.dnsName && <code>{status.dnsName}</code>],
-                        ...names.map((name) => [`Port ${name}`, addressesOf(listed, name)]),
-                    ]}
-                />
-            </div>
-        </Panel>
+        <FactsPanel
+            title="Addresses"
+            note={note}
+            facts={[
+                ["Routes", urls.length > 0 && <Addresses urls={urls} />],
+                ["DNS name", status.dnsName && <code>{status.dnsName}</code>],
+                ...names.map((name) => [`Port ${name}`, addressesOf(listed, name)]),
+            ]}
+        />
     );
 }

@@ -11,18 +11,14 @@ import { updateWord } from "../lib/states.js";
 import type { JobHistory, JobRun, JobVersion } from "../lib/status";
 import { Feed, FeedItem, Panel } from "../parts/basics.jsx";
 import { Confirm } from "../parts/dialog.jsx";
-import { FieldTable } from "../parts/diff.jsx";
+import { changeRows, FieldTable } from "../parts/diff.jsx";
 import { IfAllowed } from "../parts/login";
+import type { JobDialogProps } from "../parts/planned";
 import { PlanChanges, placementText, summaryText } from "./submit-plan";
 
-interface RevertProps {
-    job: JobKey;
-    cluster: string;
-    version: JobVersion;
-    onClose: (done: boolean) => void;
-}
+type RevertProps = JobDialogProps & { version: JobVersion };
 
-export function Revert({ job, cluster, version: { number, timestampMs, available }, onClose }: RevertProps) {
+export function Revert({ job, cluster, version: { number, timestampMs, available } }: RevertProps) {
     const read = useRead(() => planRevert(job, number), []);
     const plan = read.data as Plan | null;
     const error = read.error as Error | null;
@@ -55,7 +51,6 @@ export function Revert({ job, cluster, version: { number, timestampMs, available
             action={`Revert to version ${number}`}
             isReady={plan ? !plan.rejection && !changesNothing(plan) : !!error}
             run={run}
-            onClose={onClose}
         >
             {plan && <PlanChanges plan={plan} />}
         </Confirm>
@@ -64,11 +59,10 @@ export function Revert({ job, cluster, version: { number, timestampMs, available
 
 function Changes({ changes }: JobVersion) {
     if (!changes?.length) return null;
-    const rows = changes.map(({ field, before = null, after = null }) => ({ name: field, texts: [before, after] }));
     return (
         <details>
             <summary>Changed: {changes.map((change) => change.field).join(", ")}</summary>
-            <FieldTable heads={["Before", "After"]} marks={["del", "ins"]} rows={rows} />
+            <FieldTable heads={["Before", "After"]} marks={["del", "ins"]} rows={changeRows(changes)} />
         </details>
     );
 }

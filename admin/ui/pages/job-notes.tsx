@@ -10,7 +10,7 @@ import { reasonSentence } from "../lib/messages";
 import { ENDED } from "../lib/states.js";
 import type { JobStatus } from "../lib/status";
 import { isFailure, useTaskHistory, type Task, type TaskHistory } from "../lib/task-history";
-import { Note, Panel } from "../parts/basics.jsx";
+import { Note, Notice, Panel } from "../parts/basics.jsx";
 import { LastLines } from "./job-troubles.jsx";
 
 interface UpdateSummary {
@@ -64,15 +64,14 @@ export const FailedTask = ({ job, task, title, children }: FailedTaskProps) => (
 
 interface Props {
     job: JobKey;
-    updates: { updateSummaries?: UpdateSummary[] } | null;
+    updates: UpdateSummary[] | null;
     ended: Task[];
     history: TaskHistory;
 }
 
 /** Shown until another update follows. */
 export function FailedUpdate({ job, updates, ended, history }: Props) {
-    const all = updates?.updateSummaries ?? [];
-    const newest = [...all].sort((a, b) => b.state.createdTimestampMs - a.state.createdTimestampMs)[0];
+    const newest = [...(updates ?? [])].sort((a, b) => b.state.createdTimestampMs - a.state.createdTimestampMs)[0];
     if (!newest || !["ROLLED_BACK", "FAILED"].includes(newest.state.status)) return null;
 
     const title = newest.state.status === "FAILED" ? "The last update has failed" : "The last update was rolled back";
@@ -90,10 +89,8 @@ export function OlderSecrets({ status }: { status: JobStatus | null }) {
     const names = [...new Set(outdated.flatMap((instance) => instance.olderSecrets))].join(", ");
     const which = ranges(outdated.map((instance) => instance.instanceId));
     return (
-        <Panel>
-            <Note icon="waiting" title={`An older value of ${names} is still in use`}>
-                A restart gives {outdated.length === 1 ? "instance" : "instances"} {which} the new one.
-            </Note>
-        </Panel>
+        <Notice title={`An older value of ${names} is still in use`}>
+            A restart gives {outdated.length === 1 ? "instance" : "instances"} {which} the new one.
+        </Notice>
     );
 }

@@ -9,7 +9,7 @@ import { useNow } from "../lib/live.js";
 import { isFailure, outcomeText } from "../lib/task-history";
 import { DAY_MS, lately } from "../lib/uptime.js";
 import { byUser, plainMessage, userName } from "../lib/messages";
-import { Choice, Facts, Feed, FeedItem, Fold, Name, Panel } from "../parts/basics.jsx";
+import { Choice, FactsPanel, Feed, FeedItem, Fold, lead, Links, Name, Panel } from "../parts/basics.jsx";
 import { InstanceGrid } from "../parts/cells.jsx";
 import { Extras } from "../parts/extras";
 import { Icon } from "../parts/icons.jsx";
@@ -96,21 +96,18 @@ export function InstancesPanel({ job, instances, extras, status, onOpen }) {
                     render={(i) => (
                         <TaskRow key={i.number} {...{ job, i, hasSidecars, onOpen }} status={statuses.get(i.task.id)} />
                     )}
-                    head={
-                        <tr>
-                            <th className="w60">No.</th>
-                            <th className="w120">State</th>
-                            {hasSidecars && <th>Sidecars</th>}
-                            <th className={`num w60 ${hasSidecars ? "opt" : ""}`}>Since</th>
-                            <th className="opt">Host</th>
-                            <th className="opt mid">Ports</th>
-                            <th className="num w80 opt">Version</th>
-                            <th className="num w80 opt">Restarts</th>
-                            <th className="num w80">
-                                <span className="sr">Output</span>
-                            </th>
-                        </tr>
-                    }
+                    unseen="Output"
+                    columns={{
+                        "No.": "w60",
+                        State: "w120",
+                        Sidecars: hasSidecars && "",
+                        Since: `num w60 ${hasSidecars ? "opt" : ""}`,
+                        Host: "opt",
+                        Ports: "opt mid",
+                        Version: "num w80 opt",
+                        Restarts: "num w80 opt",
+                        Output: "num w80",
+                    }}
                 />
             )}
             <Extras
@@ -171,69 +168,44 @@ function useLately(instances, ended, { origins }, isService) {
     ];
 }
 
+const OVERLAPS = {
+    KILL_EXISTING: "the old run is killed",
+    CANCEL_NEW: "the new run is skipped",
+    RUN_OVERLAP: "both run",
+};
+
 export function ServiceLevel({ job, instances, ended, config, summary, status, taskHistory }) {
     const now = Date.now();
     const restarts = ended.filter((t) => isFailure(t, taskHistory) && t.at > now - DAY_MS).length;
+    const all = instances.length;
     const up = instances.filter((i) => i.task.status === "RUNNING" && !isUnhealthy(i.task, i.verdict)).length;
-    const links = [
-        [dashboard(job), "Dashboard"],
-        ...taskLinks(config?.taskLinks).map(([name, url]) => [url, name]),
-    ].filter(([url]) => url);
+    const links = [["Dashboard", dashboard(job)], ...taskLinks(config?.taskLinks)].filter(([, url]) => url);
     const cron = summary?.job.cronSchedule;
     const past = useLately(instances, ended, taskHistory, !!config?.isService && !cron);
     return (
-        <Panel title={cron ? "Schedule" : config.isService ? "Service level" : "Batch job"}>
-            <div className="pb">
-                <Facts
-                    facts={[
-                        ["Schedule", cron],
-                        ["Time zone", cron && status?.timeZone],
-                        ["Next runs (your time)", cron && status?.nextRunsMs.map((ms) => <p key={ms}>{moment(ms)}</p>)],
-                        ["Each run", cron && count(summary.job.instanceCount, "instance")],
-                        [
-                            "If it overlaps",
-                            cron &&
-                                {
-                                    KILL_EXISTING: "the old run is killed",
-                                    CANCEL_NEW: "the new run is skipped",
-                                    RUN_OVERLAP: "both run",
-                                }[summary.job.cronCollisionPolicy],
-                        ],
-                        [
-                            "Up now",
-                            instances.length > 0 && config.isService && (
-                                <>
-                                    <b>{percent(up, instances.length)}</b> of {number(instances.length)}
-                                </>
-                            ),
-                        ],
-                        ...past,
-                        ["Failed", restarts ? `${count(restarts, "time")} within a day` : !cron && "not within a day"],
-                        ["Owner", userName(config?.owner?.user)],
-                        ["Contact", config?.contactEmail],
-                        [
-                            "Links",
-                            links.length > 0 &&
-                                links.map(([url, name], i) => (
-                                    <span key={name}>
-                                        {i > 0 && " · "}
-                                        <a href={url} rel="noreferrer">
-                                            {name}
-                                        </a>
-                                    </span>
-                                )),
-                        ],
-                    ]}
-                />
-            </div>
-        </Panel>
+        <FactsPanel
+            title={cron ? "Schedule" : config.isService ? "Service level" : "Batch job"}
+            facts={[
+                ["Schedule", cron],
+                ["Time zone", cron && status?.timeZone],
+                ["Next runs (your time)", cron && status?.nextRunsMs.map((ms) => <p key={ms}>{moment(ms)}</p>)],
+                ["Each run", cron && count(summary.job.instanceCount, "instance")],
+                ["If it overlaps", cron && OVERLAPS[summary.job.cronCollisionPolicy]],
+                ["Up now", all > 0 && config.isService && lead(percent(up, all), `of ${number(all)}`)],
+                ...past,
+                ["Failed", restarts ? `${count(restarts, "time")} within a day` : !cron && "not within a day"],
+                ["Owner", userName(config?.owner?.user)],
+                ["Contact", config?.contactEmail],
+                ["Links", links.length > 0 && <Links links={links} by=" · " />],
+            ]}
+        />
     );
 }
 
 export function Updates({ job, updates }) {
     const now = useNow(1000);
     const endOf = ({ status, lastModifiedTimestampMs }) => (updateEnded(status) ? lastModifiedTimestampMs : now);
-    const list = updates.data?.updateSummaries ?? [];
+    const list = updates.data ?? [];
     if (!list.length) return null;
     const isActive = list.some((u) => !updateEnded(u.state.status));
     return (

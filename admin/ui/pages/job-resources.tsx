@@ -5,6 +5,7 @@ import { megabytes, number } from "../lib/format.js";
 import { instanceUrl, jobName } from "../lib/jobs.js";
 import { useJobUsage, type InstanceUsage, type ProcessShare } from "../lib/usage";
 import { Panel, Table } from "../parts/basics.jsx";
+import { useFew } from "../parts/few";
 
 const FEW = 8;
 /** Of the memory limit. Beyond the limit the task is killed. */
@@ -105,11 +106,12 @@ function commonProcesses(instances: InstanceUsage[]) {
 
 export function UsagePanel({ job }: { job: JobKey }) {
     const [starts, setStarts] = useState([0]); // of the pages up to the present one
-    const [showsAll, setShowsAll] = useState(false);
     const page = useJobUsage(jobName(job), starts[starts.length - 1]);
     const { instances = [], next, error } = page ?? {};
     const rows = [...instances.filter(isTight), ...instances.filter((usage) => !isTight(usage))];
+    const [shown, toggle] = useFew(rows, FEW);
     const showsData = instances.some((usage) => usage.dataMb !== undefined);
+    const columns = { "No.": "w60", CPUs: "", Memory: "", Volume: showsData && "num w80" };
     const processes = commonProcesses(instances);
     const isPaged = next !== undefined || starts.length > 1;
     const range = rows.length > 0 && `instances ${instances[0].instance}–${instances[rows.length - 1].instance}`;
@@ -133,30 +135,16 @@ export function UsagePanel({ job }: { job: JobKey }) {
                             Next
                         </button>
                     )}
-                    {rows.length > FEW && (
-                        <button className="link small" onClick={() => setShowsAll(!showsAll)}>
-                            {showsAll ? "Fewer" : `All ${rows.length}`}
-                        </button>
-                    )}
+                    {toggle}
                 </>
             }
         >
             {rows.length > 0 && (
-                <table aria-label="Resource use">
-                    <thead>
-                        <tr>
-                            <th className="w60">No.</th>
-                            <th>CPUs</th>
-                            <th>Memory</th>
-                            {showsData && <th className="num w80">Volume</th>}
-                        </tr>
-                    </thead>
-                    <tbody>
-                        {rows.slice(0, showsAll ? undefined : FEW).map((usage) => (
-                            <UsageRow key={usage.task} job={job} usage={usage} showsData={showsData} />
-                        ))}
-                    </tbody>
-                </table>
+                <Table aria-label="Resource use" columns={columns}>
+                    {shown.map((usage) => (
+                        <UsageRow key={usage.task} job={job} usage={usage} showsData={showsData} />
+                    ))}
+                </Table>
             )}
             {processes && <ProcessTable processes={processes} />}
             {error && (

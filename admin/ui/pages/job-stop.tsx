@@ -1,20 +1,13 @@
 // The dialogs that stop a job and start it again.
 import { call } from "../lib/api.js";
 import { jobArgument } from "../lib/commands";
-import type { JobKey } from "../lib/deploy";
 import { count } from "../lib/format.js";
 import { jobKey } from "../lib/jobs.js";
 import { hasStep, usePlan } from "../lib/plan";
 import { Confirm } from "../parts/dialog.jsx";
-import { ConfirmPlan } from "../parts/planned";
+import { ConfirmPlan, type JobDialogProps } from "../parts/planned";
 
-interface Props {
-    job: JobKey;
-    cluster: string;
-    onClose: (done: boolean) => void;
-}
-
-export function Stop({ job, cluster, onClose }: Props) {
+export function Stop({ job, cluster }: JobDialogProps) {
     const planned = usePlan("stopJob", { job: jobKey(job) });
     return (
         <ConfirmPlan
@@ -26,7 +19,6 @@ export function Stop({ job, cluster, onClose }: Props) {
             action="Stop the job"
             isReady={hasStep(planned.plan, "STOP")}
             isDanger
-            onClose={onClose}
         />
     );
 }
@@ -38,13 +30,9 @@ function startEffect(isService: boolean, instances: number) {
 }
 
 /** `instances` is 0 for a job with one instance per agent. */
-export const Start = ({
-    job,
-    cluster,
-    isService,
-    instances,
-    onClose,
-}: Props & { isService: boolean; instances: number }) => (
+type StartProps = JobDialogProps & { isService: boolean; instances: number };
+
+export const Start = ({ job, cluster, isService, instances }: StartProps) => (
     <Confirm
         title={`Start ${job.name}?`}
         steps={[["starting", <b key="what">{startEffect(isService, instances)}</b>]]}
@@ -52,6 +40,5 @@ export const Start = ({
         keep="Leave it stopped"
         action="Start the job"
         run={() => call("startJob", { job: jobKey(job) })}
-        onClose={onClose}
     />
 );

@@ -1,17 +1,16 @@
 // What fails or waits in a job, by cause, with the last words of what fails.
 import { useMemo, useState } from "react";
-import { call } from "../lib/api.js";
 import { clock, count, number, when } from "../lib/format.js";
 import { groupBy, isUnhealthy } from "../lib/instances.js";
 import { instanceUrl } from "../lib/jobs.js";
-import { useRead } from "../lib/live.js";
+import { useCall, useRead } from "../lib/live.js";
 import { failedSidecar, readTail } from "../lib/output.js";
 import { explain } from "../lib/reasons.js";
 import { canRestart, word } from "../lib/states.js";
-import { Panel } from "../parts/basics.jsx";
+import { Joined, Panel } from "../parts/basics.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { Log } from "../parts/output.jsx";
-import { IfAllowed } from "../parts/login";
+import { AllowedButton } from "../parts/login";
 
 const MOST_LISTED = 12; // numbers of instances in a sentence
 
@@ -21,12 +20,7 @@ const Numbers = ({ job, instances }) => {
     return (
         <>
             {instances.length === 1 ? "Instance " : "Instances "}
-            {shown.map((i, n) => (
-                <span key={i.number}>
-                    {n > 0 && ", "}
-                    <a href={instanceUrl(job, i.number)}>{i.number}</a>
-                </span>
-            ))}
+            <Joined parts={shown.map((i) => <a href={instanceUrl(job, i.number)}>{i.number}</a>)} by=", " />
             {instances.length > shown.length && ` and ${number(instances.length - shown.length)} more`}
         </>
     );
@@ -55,25 +49,21 @@ export function useTroubles(instances, reasons) {
 /** The last lines of a task that has ended. */
 export function LastLines({ task }) {
     const output = useRead(() => readTail(task.id, 8, failedSidecar(task)), [task.id]);
-    if (!output.data && !output.error)
+    if (output.error || !output.data) {
+        const silence = output.data === "" ? `Instance ${task.instance} has printed nothing.` : "Reading…";
         return (
             <pre className="log">
-                <i>{output.data === "" ? `Instance ${task.instance} has printed nothing.` : "Reading…"}</i>
+                <i>{output.error?.message ?? silence}</i>
             </pre>
         );
-    if (output.error)
-        return (
-            <pre className="log">
-                <i>{output.error.message}</i>
-            </pre>
-        );
+    }
     const end = `instance ${task.instance}${task.host ? " on " + task.host : ""}: ${task.message || word(task.status)}, ${clock(task.at, true)}`;
     return <Log text={output.data} end={end} label={`Last lines of output of instance ${task.instance}`} />;
 }
 
 /** What the scheduler suggests for a pending task. */
 function Remedies({ taskId }) {
-    const { data } = useRead(() => call("explain", { taskId }), [taskId]);
+    const { data } = useCall("explain", { taskId });
     return data && <p className="small">{[data.summary, ...data.remedies].join(" ")}</p>;
 }
 
@@ -115,6 +105,7 @@ export function Troubles({ job, troubles, onRestart }) {
     const all = troubles.reduce((sum, g) => sum + g.instances.length, 0);
     const failed = failing.flatMap((g) => g.instances);
     const restartable = failed.filter((i) => canRestart(i.task.status)).map((i) => i.number);
+    const restart = () => onRestart(restartable);
     const since = failed.length && Math.min(...failed.map((i) => i.failures[i.failures.length - 1]?.at ?? i.task.at));
     return (
         <Panel
@@ -124,11 +115,9 @@ export function Troubles({ job, troubles, onRestart }) {
             right={
                 onRestart &&
                 restartable.length > 0 && (
-                    <IfAllowed method="restartJob" scope={job}>
-                        <button className="btn s" onClick={() => onRestart(restartable)}>
-                            Restart the failing {restartable.length === 1 ? "instance" : "instances"}…
-                        </button>
-                    </IfAllowed>
+                    <AllowedButton method="restartJob" scope={job} className="btn s" onClick={restart}>
+                        Restart the failing {restartable.length === 1 ? "instance" : "instances"}…
+                    </AllowedButton>
                 )
             }
         >

@@ -1,12 +1,11 @@
 // The persistent volumes of a job: how full they are, the spares, and the copies that are being made.
-import { useState } from "react";
-import { call } from "../lib/api.js";
 import type { JobKey } from "../lib/deploy";
 import { count, megabytes } from "../lib/format.js";
 import { agentUrl, jobKey, jobName } from "../lib/jobs.js";
-import { useEvents, usePoll, useRead } from "../lib/live.js";
+import { useCall, useFollowing } from "../lib/live.js";
 import { BackupsPanel, type StoredData } from "../parts/backups";
 import { Name, Panel, Table } from "../parts/basics.jsx";
+import { useFew } from "../parts/few";
 import { Meter } from "./job-resources";
 
 const FEW = 8;
@@ -113,20 +112,11 @@ function TransferTable({ transfers }: { transfers: Transfer[] }) {
 }
 
 function Volumes({ volumes, transfers }: { volumes: Volume[]; transfers: Transfer[] }) {
-    const [showsAll, setShowsAll] = useState(false);
+    const [shown, toggle] = useFew(volumes, FEW, { more: "All" });
     if (!volumes.length) return null;
     return (
-        <Panel
-            title={count(volumes.length, "data volume")}
-            right={
-                volumes.length > FEW && (
-                    <button className="link small" onClick={() => setShowsAll(!showsAll)}>
-                        {showsAll ? "Fewer" : "All"}
-                    </button>
-                )
-            }
-        >
-            <VolumeTable volumes={volumes.slice(0, showsAll ? undefined : FEW)} />
+        <Panel title={count(volumes.length, "data volume")} right={toggle}>
+            <VolumeTable volumes={shown} />
             {transfers.length > 0 && <TransferTable transfers={transfers} />}
         </Panel>
     );
@@ -134,9 +124,8 @@ function Volumes({ volumes, transfers }: { volumes: Volume[]; transfers: Transfe
 
 /** Volumes outlive the instances and the field `data`, so every job is asked for them. */
 export function VolumesPanel({ job }: { job: JobKey }) {
-    const read = useRead(() => call("listVolumes", { role: job.role, job: jobKey(job) }), [jobName(job)], 5000);
-    useEvents({ job: jobName(job) }, read.reload);
-    usePoll(read.reload);
+    const read = useCall("listVolumes", { role: job.role, job: jobKey(job) }, 5000);
+    useFollowing(read, { job: jobName(job) });
     const { volumes = [], transfers = [] } = (read.data ?? {}) as { volumes?: Volume[]; transfers?: Transfer[] };
     return (
         <>

@@ -6,13 +6,14 @@ import { count, duration, expand, moment, number } from "../lib/format.js";
 import { periodOf } from "../lib/history";
 import { applyEvents, countStates, fromTask, instancesOf } from "../lib/instances.js";
 import { jobKey, jobName, updateUrl } from "../lib/jobs.js";
-import { useCluster, useEvents, useNow, usePoll, useRead } from "../lib/live.js";
+import { useCall, useEvents, useNow, usePoll, useRead } from "../lib/live.js";
 import { deployObstacle, whileUpdating } from "../lib/obstacles";
 import { ENDED, family, word } from "../lib/states.js";
 import { useJobStatus } from "../lib/status";
 import { useTaskHistory } from "../lib/task-history";
+import { useUpdates } from "../lib/updates";
 import { useDialog } from "../parts/actions.jsx";
-import { Note, Panel, ReadError } from "../parts/basics.jsx";
+import { lead, Notice, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { HistoryPanel } from "../parts/history";
 import { IfAllowed } from "../parts/login";
@@ -48,13 +49,9 @@ function useJob(job) {
     const tasks = useRead(() => readTasks(job), deps, 2000);
     const pause = tasks.data?.size > MANY ? 10000 : 2000;
     const summary = useRead(() => readSummary(job), deps, pause);
-    const configs = useRead(() => call("getConfigSummary", { job: jobKey(job) }), deps, pause);
-    const reasons = useRead(() => call("getPendingReason", { query: { jobKeys: [jobKey(job)] } }), deps, pause);
-    const updates = useRead(
-        () => call("getJobUpdateSummaries", { jobUpdateQuery: { jobKey: jobKey(job) } }),
-        deps,
-        pause,
-    );
+    const configs = useCall("getConfigSummary", { job: jobKey(job) }, pause);
+    const reasons = useCall("getPendingReason", { query: { jobKeys: [jobKey(job)] } }, pause);
+    const updates = useUpdates({ jobKey: jobKey(job) }, pause);
     const exists = !!summary.data || tasks.data?.size > 0;
     const status = useJobStatus(job, exists);
     const history = useRead(
@@ -76,32 +73,22 @@ function useJob(job) {
             configs.reload();
         }
         if (events.some((e) => e.kind === "task" && family(e.status) === "waiting")) reasons.reload();
-        if (events.some((e) => e.kind === "update" && e.status)) updates.reload();
     });
     return { tasks, summary, configs, reasons, updates, status, history };
 }
 
 function Answer({ data, instances, counts, summary, ended, config, verdict }) {
     if (!data) return "\u00a0";
-    if (["STOPPED", "RUN_OVERDUE"].includes(verdict?.reasonCode)) {
-        return (
-            <>
-                <b>{verdict.reason}</b> {summary?.stoppedSchedule && `Its schedule is ${summary.stoppedSchedule}.`}
-            </>
-        );
-    }
+    if (["STOPPED", "RUN_OVERDUE"].includes(verdict?.reasonCode))
+        return lead(verdict.reason, summary?.stoppedSchedule && `Its schedule is ${summary.stoppedSchedule}.`);
     if (verdict?.reasonCode === "CRASHED" && !verdict.isService) return <b>{verdict.reason}</b>; // the run will fail
     const total = instances.length;
     const cron = summary?.job.cronSchedule;
     if (!total) {
         if (cron) return <NextRun summary={summary} />;
         if (!ended.length) return "There is no such job, or its tasks have been pruned.";
-        return (
-            <>
-                <b>No instance runs.</b> The last one terminated at {moment(ended[0].at)}:{" "}
-                {word(ended[0].status).toLowerCase()}.
-            </>
-        );
+        const [{ at, status }] = ended;
+        return lead("No instance runs.", `The last one terminated at ${moment(at)}: ${word(status).toLowerCase()}.`);
     }
     const { running = 0, failed = 0, lost = 0, waiting = 0, starting = 0, stopping = 0, done = 0, killed = 0 } = counts;
     if (running === total && verdict?.reasonCode === "PENDING") return <b>{verdict.reason}</b>; // a stop is blocked
@@ -144,20 +131,17 @@ const kindOf = (summary, config) =>
     summary?.job.cronSchedule || summary?.stoppedSchedule ? "cron" : config ? (config.isService ? "service" : "batch") : null;
 
 const ActiveUpdate = ({ job, status }) => (
-    <Panel>
-        <Note
-            icon={status.awaitsPromotion ? "paused" : "starting"}
-            title={status.awaitsPromotion ? "The canaries are waiting for promotion" : "An update is active"}
-        >
-            {!status.awaitsPromotion && status.updateWaitingFor}{" "}
-            <a href={updateUrl(job, status.updateId)}>Open the update</a>
-        </Note>
-    </Panel>
+    <Notice
+        icon={status.awaitsPromotion ? "paused" : "starting"}
+        title={status.awaitsPromotion ? "The canaries are waiting for promotion" : "An update is active"}
+    >
+        {!status.awaitsPromotion && status.updateWaitingFor}{" "}
+        <a href={updateUrl(job, status.updateId)}>Open the update</a>
+    </Notice>
 );
 
 export function JobPage({ job, query }) {
     const [period, setPeriod] = useState(() => periodOf(query)); // chosen in a graph
-    const cluster = useCluster();
     const { tasks, summary, configs, reasons, updates, status, history } = useJob(job);
     const taskHistory = useTaskHistory(job, tasks.data?.size > 0);
     const [shown, setShown] = useState(null); // the instance whose output is open
@@ -171,13 +155,13 @@ export function JobPage({ job, query }) {
     const active = instances.filter((i) => !ENDED.has(i.task.status));
     const [open, dialog] = useDialog({
         kill: { all: active.map((i) => i.number) },
-        restart: restartProps({ job, cluster, instances, status: status.data }),
+        restart: restartProps({ job, instances, status: status.data }),
     });
     const counts = useMemo(() => countStates(instances), [instances]);
     const troubles = useTroubles(instances, reasons);
     useEffect(() => setShown(null), [jobName(job)]);
     const bad = (counts.failed ?? 0) + (counts.lost ?? 0);
-    const view = { job, cluster, data: tasks.data, instances, counts, ended, summary: summary.data, config, taskHistory };
+    const view = { job, data: tasks.data, instances, counts, ended, summary: summary.data, config, taskHistory };
     const isStopped = summary.data?.reasonCode === "STOPPED";
     const runs = status.data?.runs ?? [];
     const failedRun = !troubles.length && runs[0]?.state === "FAILED" && tasks.data?.get(runs[0].lastExit?.taskId);
@@ -229,13 +213,11 @@ export function JobPage({ job, query }) {
                 summary.isRead &&
                 !summary.error &&
                 !configs.error && (
-                    <Panel>
-                        <Note icon="waiting" title={`Nothing is known of ${jobName(job)}`}>
-                            <IfAllowed method="applyJob" scope={job}>
-                                To run it, <a href="/scheduler?view=submit">submit the job</a>.
-                            </IfAllowed>
-                        </Note>
-                    </Panel>
+                    <Notice title={`Nothing is known of ${jobName(job)}`}>
+                        <IfAllowed method="applyJob" scope={job}>
+                            To run it, <a href="/scheduler?view=submit">submit the job</a>.
+                        </IfAllowed>
+                    </Notice>
                 )}
             <div className="cols">
                 <div className="stack">
@@ -273,7 +255,7 @@ export function JobPage({ job, query }) {
                             job={job}
                             history={history.data}
                             obstacle={deployObstacle(status.data)}
-                            onRevert={(version) => open(Revert, { job, cluster, version, onDone })}
+                            onRevert={(version) => open(Revert, { job, version, onDone })}
                         />
                     )}
                 </div>

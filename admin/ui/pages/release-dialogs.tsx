@@ -11,13 +11,12 @@ interface Props {
     app: Application;
     release: Release;
     cluster: string;
-    onClose: (done: boolean) => void;
 }
 
 /** Both name the release by its number, so they never act on one that has begun since the dialog opened. */
 const argumentsFor = ({ application, number }: Release) => ({ application, number, message: FROM_THE_UI });
 
-export function RevertApplication({ app, release, cluster, onClose }: Props) {
+export function RevertApplication({ app, release, cluster }: Props) {
     const { number } = release;
     const planned = usePlan("revertApplication", argumentsFor(release));
     const run = async () => {
@@ -36,12 +35,11 @@ export function RevertApplication({ app, release, cluster, onClose }: Props) {
             keep="Change nothing"
             action={`Revert to release ${number}`}
             run={run}
-            onClose={onClose}
         />
     );
 }
 
-export function AbortRelease({ app, release, cluster, onClose }: Props) {
+export function AbortRelease({ app, release, cluster }: Props) {
     const planned = usePlan("abortRelease", argumentsFor(release));
     const run = async () => {
         const after: Release = (await planned.run()).result.releaseResult.release;
@@ -57,7 +55,6 @@ export function AbortRelease({ app, release, cluster, onClose }: Props) {
             action={`Abort release ${release.number}`}
             isDanger
             run={run}
-            onClose={onClose}
         />
     );
 }

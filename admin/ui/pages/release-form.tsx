@@ -3,20 +3,21 @@ import { useState, type ReactNode } from "react";
 import { call } from "../lib/api.js";
 import { applicationUrl, findShortages, placeholdersOf, planRelease } from "../lib/applications";
 import type { ApplicationDetails, ReleasePlan, ReleaseRequest } from "../lib/applications";
+import { useAttempt } from "../lib/attempt";
 import { useDraft } from "../lib/draft";
 import { count } from "../lib/format.js";
 import { jobName } from "../lib/jobs.js";
-import { usePoll, useRead } from "../lib/live.js";
+import { useFollowing, usePoll, useRead } from "../lib/live.js";
 import { useDenial } from "../lib/login";
 import { STARTED_FROM_THE_UI } from "../lib/messages";
-import { useFollowing, withConsent } from "../lib/plan";
+import { PLAN_POLL_MS, withConsent } from "../lib/plan";
 import { readPresentFile, type PresentFile } from "../lib/present-file";
 import { go } from "../lib/route.js";
 import { useSettled } from "../lib/settled";
-import { Panel, ReadError } from "../parts/basics.jsx";
+import { PaddedPanel, Panel, ReadError } from "../parts/basics.jsx";
 import { Editor, OpenFile, Verdict, Warnings } from "../parts/editor.jsx";
+import { Check, Field, Hint } from "../parts/fields";
 import { Head } from "../parts/frame.jsx";
-import { Icon } from "../parts/icons.jsx";
 import { planRows } from "../parts/planned";
 import { Differences, Steps } from "./release-panels";
 
@@ -41,7 +42,7 @@ function usePlan(current: ReleaseRequest): Partial<Outcome> {
             (error: Error) => ({ request, error: error.message.replace(/Add --bind (\S+)=VALUE/, "Give $1 a value") }),
         );
     const read = useRead(() => (request.file.trim() ? ask() : null), [request]);
-    useFollowing(read.reload);
+    useFollowing(read, {}, PLAN_POLL_MS);
     const outcome = read.data as Outcome | null;
     return outcome && JSON.stringify(outcome.request) === JSON.stringify(current) ? outcome : {};
 }
@@ -59,9 +60,9 @@ function PlanNotes({ plan: { plan } }: { plan: ReleasePlan }) {
     return (
         <div className="pb">
             {planRows({ ...plan, steps }).map(([icon, what], i) => (
-                <p className="hint" key={i}>
-                    <Icon name={icon} /> <span>{what}</span>
-                </p>
+                <Hint key={i} icon={icon}>
+                    {what}
+                </Hint>
             ))}
         </div>
     );
@@ -73,23 +74,18 @@ type FormProps = Partial<ReleaseRequest> & { children?: ReactNode };
 export function ReleaseForm({ file = "", values = {}, keepInstances = false, children }: FormProps) {
     const [request, setRequest] = useDraft("release", { file, values, prune: false, adopt: false, keepInstances });
     const [message, setMessage] = useDraft("message", "");
-    const [sent, setSent] = useState<{ isBusy?: boolean; error?: string }>({});
+    const sent = useAttempt();
     const { plan, error } = usePlan(request);
     const denial = useDenial("startRelease", plan?.release.application);
     const canStart = plan?.origin === "NEW" && !denial && !sent.isBusy;
     const set = (change: Partial<ReleaseRequest>) => {
         setRequest({ ...request, ...change });
-        setSent({});
+        sent.forget();
     };
     const start = async () => {
-        setSent({ isBusy: true });
-        try {
-            const args = { request: { ...request, message: message || STARTED_FROM_THE_UI } };
-            const { release } = await call(withConsent("startRelease", plan?.plan), args);
-            go(applicationUrl(release.application, release.number));
-        } catch (failure) {
-            setSent({ error: (failure as Error).message });
-        }
+        const args = { request: { ...request, message: message || STARTED_FROM_THE_UI } };
+        const { release } = await call(withConsent("startRelease", plan?.plan), args);
+        go(applicationUrl(release.application, release.number));
     };
     const answer = (
         <>
@@ -102,7 +98,7 @@ export function ReleaseForm({ file = "", values = {}, keepInstances = false, chi
         <>
             <Head title={plan ? `Release ${jobName(plan.release.application)}` : "New release"} answer={answer}>
                 <div className="acts">
-                    <button className="btn go" disabled={!canStart} onClick={start}>
+                    <button className="btn go" disabled={!canStart} onClick={() => sent.attempt(start)}>
                         Start the release
                     </button>
                 </div>
@@ -124,41 +120,33 @@ export function ReleaseForm({ file = "", values = {}, keepInstances = false, chi
                     </div>
                 </Panel>
                 <div className="stack loose">
-                    <Panel title="Values and options">
-                        <div className="pb first">
-                            {placeholdersOf(request.file).map((name) => (
-                                <label key={name}>
-                                    <code>{`{{${name}}}`}</code>
-                                    <input
-                                        name={`value-${name}`}
-                                        value={Object.hasOwn(request.values, name) ? request.values[name] : ""}
-                                        onChange={(e) => set({ values: { ...request.values, [name]: e.target.value } })}
-                                        spellCheck="false"
-                                    />
-                                </label>
-                            ))}
-                            <label>
-                                Message for the history
-                                <input name="message" value={message} onChange={(e) => setMessage(e.target.value)} />
-                            </label>
-                            {OPTIONS.map(([option, text]) => (
-                                <label key={option} className="check">
-                                    <input
-                                        type="checkbox"
-                                        name={option}
-                                        checked={request[option]}
-                                        onChange={(e) => set({ [option]: e.target.checked })}
-                                    />
-                                    {text}
-                                </label>
-                            ))}
-                            {request.file.trim() ? (
-                                <Verdict plan={plan} error={error ?? denial ?? sent.error} />
-                            ) : (
-                                <p className="dim">Open or paste the application's job file.</p>
-                            )}
-                        </div>
-                    </Panel>
+                    <PaddedPanel title="Values and options" body="first">
+                        {placeholdersOf(request.file).map((name) => (
+                            <Field
+                                key={name}
+                                label={<code>{`{{${name}}}`}</code>}
+                                name={`value-${name}`}
+                                value={Object.hasOwn(request.values, name) ? request.values[name] : ""}
+                                onText={(text) => set({ values: { ...request.values, [name]: text } })}
+                                spellCheck="false"
+                            />
+                        ))}
+                        <Field label="Message for the history" name="message" value={message} onText={setMessage} />
+                        {OPTIONS.map(([option, text]) => (
+                            <Check
+                                key={option}
+                                label={text}
+                                name={option}
+                                checked={request[option]}
+                                onCheck={(isChecked) => set({ [option]: isChecked })}
+                            />
+                        ))}
+                        {request.file.trim() ? (
+                            <Verdict plan={plan} error={error ?? denial ?? sent.error} />
+                        ) : (
+                            <p className="dim">Open or paste the application's job file.</p>
+                        )}
+                    </PaddedPanel>
                     {plan?.origin === "NEW" && (
                         <>
                             <Panel title="In this order">

@@ -5,7 +5,7 @@ import { jobUrl, taskUrl, updateUrl } from "../lib/jobs.js";
 import { useNow } from "../lib/live.js";
 import { byUser, plainMessage, reasonSentence } from "../lib/messages";
 import { Bar, Name, Note, Panel } from "../parts/basics.jsx";
-import { FieldTable } from "../parts/diff.jsx";
+import { changeRows, FieldTable } from "../parts/diff.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { LastLines } from "./job-troubles.jsx";
 
@@ -133,10 +133,7 @@ export function Progress({ release }: { release: Release }) {
 export function Differences({ release: { jobs, replaces }, heads }: { release: Release; heads: string[] }) {
     const rows = jobs.flatMap(({ key, action, changes = [] }) => {
         if (action === "STOP") return [{ name: key.name, texts: ["in the application", "stopped"] }];
-        return changes.map(({ field, before = null, after = null }) => ({
-            name: `${key.name}: ${field}`,
-            texts: [before, after],
-        }));
+        return changeRows(changes, `${key.name}: `);
     });
     if (!replaces && !rows.length) return null;
     return <FieldTable heads={heads} marks={["del", "ins"]} rows={rows} />;

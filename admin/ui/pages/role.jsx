@@ -1,17 +1,18 @@
 // The page of a role: do this team's jobs run, and is there room for more?
-import { call, get } from "../lib/api.js";
+import { get } from "../lib/api.js";
 import { useApplications } from "../lib/applications";
 import { resourcesOf } from "../lib/config.js";
-import { count, megabytes, number, percent } from "../lib/format.js";
-import { useEvents, usePoll, useRead } from "../lib/live.js";
+import { megabytes, number, percent } from "../lib/format.js";
+import { useCall, useEvents, usePoll, useRead } from "../lib/live.js";
 import { UPDATE_ACTIVE } from "../lib/states.js";
 import { jobName } from "../lib/jobs.js";
 import { useClusterStatus } from "../lib/status";
 import { isSymptom } from "../lib/troubles";
+import { useUpdates } from "../lib/updates";
 import { ApplicationTable } from "../parts/applications";
-import { Bar, Note, Panel, ReadError } from "../parts/basics.jsx";
+import { Bar, Notice, PaddedPanel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
-import { describeJob, JobTable } from "../parts/jobtable.jsx";
+import { attentionText, describeJob, JobTable } from "../parts/jobtable.jsx";
 import { SubmitButton } from "../parts/login";
 
 const TIGHT = 0.9;
@@ -23,31 +24,23 @@ const KINDS = [
 
 function QuotaPanel({ name, text, used, whole, others }) {
     const isTight = whole > 0 && used / whole > TIGHT;
+    const rest = `${text(Math.max(0, whole - used))} left.`;
+    const left = isTight ? <b className="t-waiting">{rest}</b> : rest;
     const shown = whole > 0 ? used : used + others;
     return (
-        <Panel>
-            <div className="pb">
-                <div className="quota">
-                    <h2>{name}</h2>
-                    <span className="v">
-                        <b>{text(shown)}</b> {whole > 0 ? `of ${text(whole)}` : "requested"}
-                    </span>
-                    {whole > 0 && <Bar size="tall" whole={whole} parts={[{ value: used, className: "f-accent" }]} />}
-                </div>
-                <p className="small dim">
-                    {whole > 0 ? (
-                        isTight ? (
-                            <b className="t-waiting">{text(Math.max(0, whole - used))} left.</b>
-                        ) : (
-                            `${text(whole - used)} left.`
-                        )
-                    ) : (
-                        "No quota is set. Pending tasks and cron jobs count too."
-                    )}
-                    {whole > 0 && others > 0 && ` Requested outside the quota: ${text(others)}.`}
-                </p>
+        <PaddedPanel>
+            <div className="quota">
+                <h2>{name}</h2>
+                <span className="v">
+                    <b>{text(shown)}</b> {whole > 0 ? `of ${text(whole)}` : "requested"}
+                </span>
+                {whole > 0 && <Bar size="tall" whole={whole} parts={[{ value: used, className: "f-accent" }]} />}
             </div>
-        </Panel>
+            <p className="small dim">
+                {whole > 0 ? left : "No quota is set. Pending tasks and cron jobs count too."}
+                {whole > 0 && others > 0 && ` Requested outside the quota: ${text(others)}.`}
+            </p>
+        </PaddedPanel>
     );
 }
 
@@ -78,16 +71,11 @@ function Quotas({ quota }) {
 function Answer({ jobs, environment, quota }) {
     if (!jobs) return "\u00a0";
     if (!jobs.length) return `This ${environment ? "environment" : "role"} has no jobs.`;
-    const bad = jobs.filter((j) => j.needsAttention).length;
     const whole = resourcesOf(quota?.quota).cpus;
     const used = resourcesOf(quota?.prodSharedConsumption).cpus;
     return (
         <>
-            <b>
-                {bad
-                    ? `${number(bad)} of ${count(jobs.length, "job")} ${bad === 1 ? "needs" : "need"} attention`
-                    : "No job needs attention"}
-            </b>
+            <b>{attentionText(jobs)}</b>
             {whole > 0 && `, and ${percent(used, whole)} of the CPU quota is requested`}
             .
         </>
@@ -96,20 +84,12 @@ function Answer({ jobs, environment, quota }) {
 
 /** The jobs of a role, or with "" of all, as JobTable wants them. */
 export function useJobs(role) {
-    const summaries = useRead(() => call("getJobSummary", role ? { role } : {}), [role], 3000);
-    const updates = useRead(
-        () =>
-            call("getJobUpdateSummaries", { jobUpdateQuery: { ...(role && { role }), updateStatuses: UPDATE_ACTIVE } }),
-        [role],
-        3000,
-    );
+    const summaries = useCall("getJobSummary", role ? { role } : {}, 3000);
+    const updates = useUpdates({ ...(role && { role }), updateStatuses: UPDATE_ACTIVE }, 3000);
     const cluster = useRead(() => get("/api/v1/cluster"), [], 10000);
-    useEvents(role ? { role } : {}, (events) => {
-        if (events.some((e) => e.kind === "task" || e.kind === "job")) {
-            summaries.reload();
-            cluster.reload();
-        }
-        if (events.some((e) => e.kind === "update" && e.status)) updates.reload();
+    useEvents({ role: role || undefined, kinds: ["task", "job"] }, () => {
+        summaries.reload();
+        cluster.reload();
     });
     usePoll(summaries.reload);
     const status = useClusterStatus(role);
@@ -118,7 +98,7 @@ export function useJobs(role) {
     const failing = cluster.data?.failing ?? [];
     const jobs = summaries.data?.summaries?.map((s) => {
         const name = jobName(s.job.key);
-        return describeJob(s, failing, updates.data?.updateSummaries ?? [], attention.get(name), problems.get(name));
+        return describeJob(s, failing, updates.data ?? [], attention.get(name), problems.get(name));
     });
     return { jobs, summaries, status };
 }
@@ -128,7 +108,7 @@ export function RolePage({ role, environment }) {
     const applications = useApplications(role).filter((app) => !environment || app.key.environment === environment);
     const jobs = ofRole?.filter((j) => !environment || j.s.job.key.environment === environment);
     const scope = environment ? { role, environment } : { role };
-    const quota = useRead(() => call("getQuota", { ownerRole: role }), [role], 5000);
+    const quota = useCall("getQuota", { ownerRole: role }, 5000);
     useEvents({ role, kinds: ["task"] }, quota.reload);
     return (
         <>
@@ -150,11 +130,9 @@ export function RolePage({ role, environment }) {
             <ReadError of={summaries} what="the jobs" />
             {jobs?.length > 0 && <JobTable jobs={jobs} />}
             {jobs?.length === 0 && (
-                <Panel>
-                    <Note icon="waiting" title={`${environment ? `${role}/${environment}` : role} has no jobs`}>
-                        Look at <a href="/scheduler?view=jobs">all jobs</a>.
-                    </Note>
-                </Panel>
+                <Notice title={`${environment ? `${role}/${environment}` : role} has no jobs`}>
+                    Look at <a href="/scheduler?view=jobs">all jobs</a>.
+                </Notice>
             )}
         </>
     );

@@ -4,6 +4,7 @@ import { useDenial } from "../lib/login";
 import { hasStep, usePlan } from "../lib/plan";
 import { secretArgument, secretKey, secretName, type Secret } from "../lib/secrets";
 import { useSettled } from "../lib/settled";
+import { Field } from "../parts/fields";
 import { ConfirmPlan } from "../parts/planned";
 
 const isExposed = () => !window.isSecureContext;
@@ -17,11 +18,10 @@ interface SetProps {
     name?: string;
     environment?: string;
     onNotes: (notes: string[]) => void;
-    onClose: (done: boolean) => void;
 }
 
 /** With `name`, it gives that secret a new value. */
-export function SetSecret({ cluster, role, name = "", environment = "", onNotes, onClose }: SetProps) {
+export function SetSecret({ cluster, role, name = "", environment = "", onNotes }: SetProps) {
     const [path, setPath] = useState({ role, name, environment });
     const [hasValue, setHasValue] = useState(false);
     const value = useRef<HTMLTextAreaElement>(null); // not state, which React would copy into the document
@@ -37,17 +37,15 @@ export function SetSecret({ cluster, role, name = "", environment = "", onNotes,
     }
 
     const field = (label: string, part: keyof typeof path) => (
-        <label>
-            {label}
-            <input
-                name={part}
-                value={path[part]}
-                onChange={(e) => setPath({ ...path, [part]: e.target.value.trim() })}
-                data-first={part === (role ? "name" : "role") ? "" : undefined}
-                autoComplete="off"
-                spellCheck="false"
-            />
-        </label>
+        <Field
+            label={label}
+            name={part}
+            value={path[part]}
+            onText={(text) => setPath({ ...path, [part]: text.trim() })}
+            data-first={part === (role ? "name" : "role") ? "" : undefined}
+            autoComplete="off"
+            spellCheck="false"
+        />
     );
 
     return (
@@ -64,7 +62,6 @@ export function SetSecret({ cluster, role, name = "", environment = "", onNotes,
             isReady={isSettled && hasValue && !denial}
             isDanger={false}
             run={run}
-            onClose={onClose}
         >
             {!name && (
                 <div className="pair">
@@ -95,14 +92,8 @@ export function SetSecret({ cluster, role, name = "", environment = "", onNotes,
     );
 }
 
-interface DeleteProps {
-    cluster: string;
-    secret: Secret;
-    onClose: (done: boolean) => void;
-}
-
 /** It forces the deletion, since the plan has shown which jobs use the secret. */
-export function DeleteSecret({ cluster, secret, onClose }: DeleteProps) {
+export function DeleteSecret({ cluster, secret }: { cluster: string; secret: Secret }) {
     const planned = usePlan("deleteSecret", { ...secretKey(secret), force: true });
     const force = planned.warnings.length > 0;
     return (
@@ -114,7 +105,6 @@ export function DeleteSecret({ cluster, secret, onClose }: DeleteProps) {
             keep="Keep the secret"
             action="Delete the secret"
             isDanger
-            onClose={onClose}
         />
     );
 }

@@ -1,15 +1,15 @@
 // The page of stored secrets: which are there, which jobs use them, and can the leader decrypt them?
-import { useState, type ReactNode } from "react";
+import { useState } from "react";
 import { count, fullTime, moment, number } from "../lib/format.js";
 import { jobName, jobUrl } from "../lib/jobs.js";
-import { useCluster } from "../lib/live.js";
 import { deployedScope, useLogin } from "../lib/login";
 import { secretName, useSecrets, type Secret, type Secrets } from "../lib/secrets";
 import { useDialog } from "../parts/actions.jsx";
-import { Name, Note, Panel, ReadError, Table } from "../parts/basics.jsx";
+import { Name, Notice, Panel, ReadError, Table } from "../parts/basics.jsx";
+import { Filter } from "../parts/filter.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
-import { IfAllowed } from "../parts/login";
+import { AllowedButton, IfAllowed } from "../parts/login";
 import { DeleteSecret, SetSecret } from "./secret-dialogs";
 
 const JOBS_SHOWN = 3;
@@ -59,15 +59,24 @@ interface RowProps {
     onDelete: (secret: Secret) => void;
 }
 
+type ButtonProps = { secret: Secret; method: string; verb: string; onPress?: (secret: Secret) => void };
+
 /** Asks about a secret's environment only if its role does not decide, so that most users need one call for all rows. */
-function IfAllowedOn({ secret, method, children }: { secret: Secret; method: string; children: ReactNode }) {
+function SecretButton({ secret, method, verb, onPress }: ButtonProps) {
     const { role, environment } = secret;
     const { login } = useLogin({ role });
     const isDecided = !login?.user || login.methods.includes(method);
     return (
-        <IfAllowed method={method} scope={isDecided ? { role } : { role, environment }}>
-            {children}
-        </IfAllowed>
+        <AllowedButton
+            method={method}
+            scope={isDecided ? { role } : { role, environment }}
+            className="btn s"
+            aria-label={`${verb} ${secretName(secret)}`}
+            disabled={!onPress}
+            onClick={() => onPress?.(secret)}
+        >
+            {verb}…
+        </AllowedButton>
     );
 }
 
@@ -91,21 +100,8 @@ const Row = ({ secret, onReplace, onDelete }: RowProps) => (
         </td>
         <td>{secret.user !== "UNSECURE" && <Name text={secret.user} href={undefined} />}</td>
         <td className="buttons full">
-            <IfAllowedOn method="setSecret" secret={secret}>
-                <button
-                    className="btn s"
-                    aria-label={`Replace ${secretName(secret)}`}
-                    disabled={!onReplace}
-                    onClick={() => onReplace?.(secret)}
-                >
-                    Replace…
-                </button>
-            </IfAllowedOn>
-            <IfAllowedOn method="deleteSecret" secret={secret}>
-                <button className="btn s" aria-label={`Delete ${secretName(secret)}`} onClick={() => onDelete(secret)}>
-                    Delete…
-                </button>
-            </IfAllowedOn>
+            <SecretButton secret={secret} method="setSecret" verb="Replace" onPress={onReplace} />
+            <SecretButton secret={secret} method="deleteSecret" verb="Delete" onPress={onDelete} />
         </td>
     </tr>
 );
@@ -120,15 +116,7 @@ function SecretTable({ secrets, ...actions }: { secrets: Secret[] } & Omit<RowPr
         <Panel
             title={count(found.length, "secret")}
             note={found.length > ROWS_SHOWN && `The first ${ROWS_SHOWN} are shown.`}
-            right={
-                <input
-                    type="search"
-                    aria-label="Filter the secrets"
-                    placeholder="Filter"
-                    value={filter}
-                    onChange={(e) => setFilter(e.target.value)}
-                />
-            }
+            right={<Filter value={filter} onChange={setFilter} label="Filter the secrets" placeholder="Filter" />}
         >
             <Table
                 className="list"
@@ -146,32 +134,24 @@ function SecretTable({ secrets, ...actions }: { secrets: Secret[] } & Omit<RowPr
 function Advice({ all: { secrets, keyId } }: { all: Secrets }) {
     if (secrets.some((secret) => !secret.readable)) {
         return (
-            <Panel>
-                <Note icon="failed" title={keyId ? "A key is missing" : "The leading scheduler has no key"}>
-                    New tasks that use these secrets stay pending. Nothing is lost: give the schedulers the key
-                    with <code>-secrets_key_file</code>.
-                </Note>
-            </Panel>
+            <Notice icon="failed" title={keyId ? "A key is missing" : "The leading scheduler has no key"}>
+                New tasks that use these secrets stay pending. Nothing is lost: give the schedulers the key
+                with <code>-secrets_key_file</code>.
+            </Notice>
         );
     }
     if (secrets.length) return null;
-    return (
-        <Panel>
-            {keyId ? (
-                <Note icon="waiting" title="Set a secret, and name it in a job">
-                    With <code>{'secrets: {PASSWORD: db}'}</code>, a job finds its role's secret <code>db</code> in{" "}
-                    <code>$PASSWORD</code>. Files of <code>-secrets_dir</code> are not listed here.
-                </Note>
-            ) : (
-                <Note icon="waiting" title="The leading scheduler has no key">
-                    An operator turns stored secrets on with <code>-secrets_key_file</code>.
-                </Note>
-            )}
-        </Panel>
+    return keyId ? (
+        <Notice title="Set a secret, and name it in a job">
+            With <code>{'secrets: {PASSWORD: db}'}</code>, a job finds its role's secret <code>db</code> in{" "}
+            <code>$PASSWORD</code>. Files of <code>-secrets_dir</code> are not listed here.
+        </Notice>
+    ) : (
+        <Notice title="The leading scheduler has no key">
+            An operator turns stored secrets on with <code>-secrets_key_file</code>.
+        </Notice>
     );
 }
-
-type Open = (dialog: unknown, props: object) => void;
 
 /** Without a filter that it may read, a token sees the secrets of the first role or environment that it may deploy. */
 export function SecretsPage({ query }: { query: URLSearchParams }) {
@@ -185,19 +165,18 @@ export function SecretsPage({ query }: { query: URLSearchParams }) {
 }
 
 function SecretList({ role, environment }: { role: string; environment?: string }) {
-    const cluster = useCluster();
     const read = useSecrets(role, environment);
     const all = read.data as Secrets | null;
     const [notes, setNotes] = useState<string[]>([]);
-    const [open, dialog] = useDialog() as [Open, ReactNode];
+    const [open, dialog] = useDialog();
 
-    const common = { cluster, onDone: read.reloadNow };
+    const onDone = read.reloadNow;
     const remove = (secret: Secret) => {
         setNotes([]);
-        open(DeleteSecret, { ...common, secret });
+        open(DeleteSecret, { secret, onDone });
     };
     const set = (path: Partial<Secret>) =>
-        open(SetSecret, { ...common, ...path, onNotes: setNotes });
+        open(SetSecret, { ...path, onDone, onNotes: setNotes });
 
     return (
         <>
@@ -217,13 +196,7 @@ function SecretList({ role, environment }: { role: string; environment?: string 
                 </div>
             </Head>
             <ReadError of={read} what="the secrets" />
-            {notes.length > 0 && (
-                <Panel>
-                    <Note icon="waiting" title="The secret is stored">
-                        {notes.join(" ")}
-                    </Note>
-                </Panel>
-            )}
+            {notes.length > 0 && <Notice title="The secret is stored">{notes.join(" ")}</Notice>}
             {all && <Advice all={all} />}
             {all && all.secrets.length > 0 && (
                 <SecretTable

@@ -4,9 +4,10 @@ import { get } from "../lib/api.js";
 import { parseExpression } from "../lib/expression.js";
 import { clock, count, number } from "../lib/format.js";
 import { useRead } from "../lib/live.js";
+import { repeat } from "../lib/repeat";
 import { rewriteAddress } from "../lib/route.js";
-import { Fold, Note, Panel, ReadError } from "../parts/basics.jsx";
-import { Curve, GridLines, Scale, scaleFor, TimeAxis } from "../parts/chart.jsx";
+import { Fold, Notice, PaddedPanel, Panel, ReadError } from "../parts/basics.jsx";
+import { Curve, Plot, scaleFor, TimeAxis } from "../parts/chart.jsx";
 import { Filter, matches } from "../parts/filter.jsx";
 import { Head } from "../parts/frame.jsx";
 
@@ -31,13 +32,11 @@ function useRows(vars) {
     useEffect(() => {
         setState({ rows: [], error: null });
         if (!key) return;
-        let gone = false;
-        let timer;
         let since = 0;
-        const read = async () => {
+        return repeat(async (signal) => {
             try {
                 const { names, data } = await get(`/graphdata/?metrics=${encodeURIComponent(key)}&since=${since}`);
-                if (gone) return;
+                if (signal.aborted) return false;
                 const more = data.map((row) => Object.fromEntries(names.map((n, i) => [n, row[i]])));
                 if (more.length) since = more[more.length - 1].time;
                 setState((old) => ({
@@ -45,15 +44,10 @@ function useRows(vars) {
                     error: null,
                 }));
             } catch (error) {
-                if (!gone) setState((old) => ({ ...old, error }));
+                if (!signal.aborted) setState((old) => ({ ...old, error }));
             }
-            if (!gone) timer = setTimeout(read, PAUSE_MS);
-        };
-        read();
-        return () => {
-            gone = true;
-            clearTimeout(timer);
-        };
+            return PAUSE_MS;
+        });
     }, [key]);
     return state;
 }
@@ -83,7 +77,7 @@ function Graph({ expression, rows }) {
     const x = (i) => i / Math.max(1, shown.length - 1);
     const seen = shown[at ?? shown.length - 1];
     return (
-        <Panel
+        <PaddedPanel
             title={<code>{expression.text}</code>}
             right={
                 <span>
@@ -91,27 +85,23 @@ function Graph({ expression, rows }) {
                 </span>
             }
         >
-            <div className="pb">
-                <figure
-                    className="chart"
-                    role="img"
-                    aria-label={`${expression.text}: now ${text(shown[shown.length - 1]?.value)}, between ${text(Math.min(...values))} and ${text(Math.max(...values))}`}
-                >
-                    <Scale marks={[high, (high + low) / 2, low]} />
-                    <svg className="plot graph" viewBox={`0 0 720 ${HEIGHT}`} preserveAspectRatio="none" {...pointer}>
-                        <rect width="720" height={HEIGHT} fill="transparent" />
-                        <GridLines height={HEIGHT} />
-                        <Curve
-                            height={HEIGHT}
-                            className="ln accent"
-                            points={values.map((v, i) => [x(i), v === null ? null : (v - low) / (high - low)])}
-                        />
-                        {at !== null && <path className="mark" d={`M${x(at) * 720} 0V${HEIGHT}`} />}
-                    </svg>
-                    {shown.length > 1 && <TimeAxis from={shown[0].time} to={shown[shown.length - 1].time} />}
-                </figure>
-            </div>
-        </Panel>
+            <figure
+                className="chart"
+                role="img"
+                aria-label={`${expression.text}: now ${text(shown[shown.length - 1]?.value)}, between ${text(Math.min(...values))} and ${text(Math.max(...values))}`}
+            >
+                <Plot marks={[high, (high + low) / 2, low]} height={HEIGHT} className="graph" {...pointer}>
+                    <rect width="720" height={HEIGHT} fill="transparent" />
+                    <Curve
+                        height={HEIGHT}
+                        className="ln accent"
+                        points={values.map((v, i) => [x(i), v === null ? null : (v - low) / (high - low)])}
+                    />
+                    {at !== null && <path className="mark" d={`M${x(at) * 720} 0V${HEIGHT}`} />}
+                </Plot>
+                {shown.length > 1 && <TimeAxis from={shown[0].time} to={shown[shown.length - 1].time} />}
+            </figure>
+        </PaddedPanel>
     );
 }
 
@@ -126,6 +116,19 @@ function range(values) {
     return scaleFor(known);
 }
 
+/** entries: [[label, expression], ...] */
+const Picks = ({ className = "", entries, onPick }) => (
+    <ul className={`names ${className} pb`}>
+        {entries.map(([label, expression]) => (
+            <li key={label}>
+                <button className="link" onClick={() => onPick(expression)}>
+                    {label}
+                </button>
+            </li>
+        ))}
+    </ul>
+);
+
 function Names({ names, onAdd }) {
     const [wanted, setWanted] = useState("");
     const found = names.filter((n) => matches(n, wanted));
@@ -134,15 +137,7 @@ function Names({ names, onAdd }) {
             <div className="pb">
                 <Filter value={wanted} onChange={setWanted} label="Filter by name" />
             </div>
-            <ul className="names long pb">
-                {found.slice(0, MOST_NAMES).map((n) => (
-                    <li key={n}>
-                        <button className="link" onClick={() => onAdd(n)}>
-                            {n}
-                        </button>
-                    </li>
-                ))}
-            </ul>
+            <Picks className="long" entries={found.slice(0, MOST_NAMES).map((n) => [n, n])} onPick={onAdd} />
             {found.length > MOST_NAMES && (
                 <p className="pf dim">
                     And {count(found.length - MOST_NAMES, "more", "more")}. Type a part of the name.
@@ -195,11 +190,9 @@ export function StatisticsPage({ query }) {
                 <div className="stack loose">
                     {expressions.map((e) => rows.length > 0 && <Graph key={e.text} expression={e} rows={rows} />)}
                     {!expressions.length && names.data && (
-                        <Panel>
-                            <Note icon="waiting" title="No graph yet">
-                                Write an expression, or press a name.
-                            </Note>
-                        </Panel>
+                        <Notice title="No graph yet">
+                            Write an expression, or press a name.
+                        </Notice>
                     )}
                 </div>
                 <div className="stack">
@@ -235,15 +228,7 @@ export function StatisticsPage({ query }) {
                         </form>
                     </Panel>
                     <Panel title="Examples">
-                        <ul className="names pb">
-                            {EXAMPLES.map(([title, example]) => (
-                                <li key={title}>
-                                    <button className="link" onClick={() => show(example)}>
-                                        {title}
-                                    </button>
-                                </li>
-                            ))}
-                        </ul>
+                        <Picks entries={EXAMPLES} onPick={show} />
                     </Panel>
                     {names.data && <Names names={names.data} onAdd={(n) => show(`${draft.trim()}\n${n}`.trim())} />}
                 </div>

@@ -2,7 +2,7 @@
 import { resourcesOf } from "../lib/config.js";
 import { changesNothing, type JobDiff, type Plan, type UpdateSettings } from "../lib/deploy";
 import { count, duration, expand, megabytes, number, ranges } from "../lib/format.js";
-import { Bar, Facts, Panel } from "../parts/basics.jsx";
+import { Bar, FactsPanel, Panel } from "../parts/basics.jsx";
 import { FieldTable } from "../parts/diff.jsx";
 import { Icon } from "../parts/icons.jsx";
 
@@ -62,22 +62,19 @@ export function placementText({ needed, placeable }: Plan["placement"]): string 
     return needed ? `The cluster has capacity for ${count(needed, "instance")}.` : "No instance needs an agent.";
 }
 
-function Placement(placement: Plan["placement"]) {
-    const { needed, placeable, obstacles } = placement;
-    return (
-        <li>
-            <Icon name={placeable < needed ? "waiting" : "done"} />
-            <div>
-                <b>{placementText(placement)}</b>
-                {obstacles.map(({ reason, agents }) => (
-                    <p className="dim" key={reason}>
-                        {reason} ({count(agents, "agent")})
-                    </p>
-                ))}
-            </div>
-        </li>
-    );
-}
+const Finding = ({ isWell, title, remarks = [] }: { isWell: boolean; title: string; remarks?: string[] }) => (
+    <li>
+        <Icon name={isWell ? "done" : "waiting"} />
+        <div>
+            <b>{title}</b>
+            {remarks.map((remark) => (
+                <p className="dim" key={remark}>
+                    {remark}
+                </p>
+            ))}
+        </div>
+    </li>
+);
 
 const RESOURCES = [
     ["CPU quota", "cpus", number],
@@ -116,43 +113,33 @@ function Procedure({ settings, extra, canaries }: { settings: UpdateSettings; ex
     const pace = groupSizes ? `Batches of ${groupSizes.join(", then ")}` : `${count(groupSize, "instance")} at a time`;
     const failures = count(settings.maxFailedInstances + 1, "failed instance");
     return (
-        <Panel title="How it proceeds">
-            <div className="pb">
-                <Facts
-                    facts={[
-                        ["Canaries", !!canaries && `Pauses after ${count(canaries, "instance")}, until you promote it`],
-                        ["Surge", !!extra && `Starts ${count(extra, "extra instance")} first`],
-                        ["Pace", autopauseAfterBatch ? `${pace}, with a pause after each batch` : pace],
-                        ["Watch", `${duration(settings.minWaitInInstanceRunningMs)} after each start`],
-                        ["On failure", `${settings.rollbackOnFailure ? "Rolls back" : "Stops"} after ${failures}`],
-                    ]}
-                />
-            </div>
-        </Panel>
+        <FactsPanel
+            title="How it proceeds"
+            facts={[
+                ["Canaries", !!canaries && `Pauses after ${count(canaries, "instance")}, until you promote it`],
+                ["Surge", !!extra && `Starts ${count(extra, "extra instance")} first`],
+                ["Pace", autopauseAfterBatch ? `${pace}, with a pause after each batch` : pace],
+                ["Watch", `${duration(settings.minWaitInInstanceRunningMs)} after each start`],
+                ["On failure", `${settings.rollbackOnFailure ? "Rolls back" : "Stops"} after ${failures}`],
+            ]}
+        />
     );
 }
+
+const EXTRAS_WAIT = "The update would wait for its extra instances.";
 
 export const PlanPanels = ({ plan }: { plan: Plan }) => (
     <>
         <PlanChanges plan={plan} />
         <Panel title="Will it run?">
             <ul className="conseq pb">
-                <Placement {...plan.placement} />
-                {plan.extrasObstacle && (
-                    <li>
-                        <Icon name="waiting" />
-                        <div>
-                            <b>The update would wait for its extra instances.</b>
-                            <p className="dim">{plan.extrasObstacle}</p>
-                        </div>
-                    </li>
-                )}
-                {!plan.quota && (
-                    <li>
-                        <Icon name="done" />
-                        <b>It needs no quota.</b>
-                    </li>
-                )}
+                <Finding
+                    isWell={plan.placement.placeable >= plan.placement.needed}
+                    title={placementText(plan.placement)}
+                    remarks={plan.placement.obstacles.map((o) => `${o.reason} (${count(o.agents, "agent")})`)}
+                />
+                {plan.extrasObstacle && <Finding isWell={false} title={EXTRAS_WAIT} remarks={[plan.extrasObstacle]} />}
+                {!plan.quota && <Finding isWell title="It needs no quota." />}
             </ul>
             {plan.quota && <QuotaBars amounts={plan.quota} />}
         </Panel>

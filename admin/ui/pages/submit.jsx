@@ -7,7 +7,7 @@ import { jobName } from "../lib/jobs.js";
 import { useRead } from "../lib/live.js";
 import { useDenial } from "../lib/login";
 import { go } from "../lib/route.js";
-import { Note, Panel } from "../parts/basics.jsx";
+import { Note, PaddedPanel, Panel } from "../parts/basics.jsx";
 import { Editor, OpenFile, Verdict, Warnings } from "../parts/editor.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { ReleaseForm } from "./release-form";
@@ -128,13 +128,11 @@ function Form({ exported, reload }) {
                 </div>
             </Head>
             <div className="half">
-                <Panel title="Job" note="JSON or YAML, checked as you type" right={<OpenFile onText={setText} />}>
-                    <div className="pb">
-                        <Editor value={text} onChange={setText} rows={18} label="The job file" />
-                        <Verdict plan={plan} error={error} />
-                        <Warnings warnings={base?.warnings} />
-                    </div>
-                </Panel>
+                <PaddedPanel title="Job" note="JSON or YAML, checked as you type" right={<OpenFile onText={setText} />}>
+                    <Editor value={text} onChange={setText} rows={18} label="The job file" />
+                    <Verdict plan={plan} error={error} />
+                    <Warnings warnings={base?.warnings} />
+                </PaddedPanel>
                 <div className="stack">
                     {isOutdated && (
                         <Note icon="failed" title="The job has changed since you opened this form.">

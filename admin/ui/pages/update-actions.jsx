@@ -1,16 +1,17 @@
 // Steering an update.
-import { useState } from "react";
 import { call } from "../lib/api.js";
+import { useAttempt } from "../lib/attempt";
 import { count } from "../lib/format.js";
 import { updateEnded, updatePaused } from "../lib/states.js";
 import { jobArgument } from "../lib/commands";
 import { FROM_THE_UI } from "../lib/messages";
 import { Confirm } from "../parts/dialog.jsx";
-import { IfAllowed } from "../parts/login";
+import { ErrorText } from "../parts/fields";
+import { AllowedButton } from "../parts/login";
 
 const UNTOUCHED = ["done", <span className="dim">Instances that the update has not reached stay as they are.</span>];
 
-const Promote = ({ job, cluster, updateKey, counts, onClose }) => (
+const Promote = ({ job, cluster, updateKey, counts }) => (
     <Confirm
         title={`Promote the update of ${job.name}?`}
         steps={[
@@ -21,11 +22,10 @@ const Promote = ({ job, cluster, updateKey, counts, onClose }) => (
         keep="Keep it paused"
         action="Promote the update"
         run={() => call("promoteJobUpdate", { key: updateKey, message: FROM_THE_UI })}
-        onClose={onClose}
     />
 );
 
-const Abort = ({ job, cluster, updateKey, onClose }) => (
+const Abort = ({ job, cluster, updateKey }) => (
     <Confirm
         title={`Abort the update of ${job.name}?`}
         steps={[
@@ -38,11 +38,10 @@ const Abort = ({ job, cluster, updateKey, onClose }) => (
         action="Abort the update"
         isDanger
         run={() => call("abortJobUpdate", { key: updateKey, message: FROM_THE_UI })}
-        onClose={onClose}
     />
 );
 
-const RollBack = ({ job, cluster, updateKey, counts, onClose }) => (
+const RollBack = ({ job, cluster, updateKey, counts }) => (
     <Confirm
         title={`Roll back the update of ${job.name}?`}
         steps={[
@@ -55,63 +54,35 @@ const RollBack = ({ job, cluster, updateKey, counts, onClose }) => (
         action={`Roll back ${count(counts.running + counts.starting + counts.failed, "instance")}`}
         isDanger
         run={() => call("rollbackJobUpdate", { key: updateKey, message: FROM_THE_UI })}
-        onClose={onClose}
     />
 );
 
 const FORWARD = /FORWARD/;
 
-export function Buttons({ job, cluster, status, updateKey, counts, awaitsPromotion, open, reload }) {
-    const [error, setError] = useState(null);
+export function Buttons({ job, status, updateKey, counts, awaitsPromotion, open, reload }) {
+    const { error, attempt } = useAttempt();
     if (updateEnded(status)) return null;
-    const ask = (method) => async () => {
-        setError(null);
-        try {
-            await call(method, { key: updateKey, message: FROM_THE_UI });
-            reload();
-        } catch (e) {
-            setError(e.message);
-        }
+    const props = { job, updateKey, counts, onDone: reload };
+    /** Without a dialog, it calls the method at once. */
+    const button = (label, method, className, Dialog) => {
+        const run = () => call(method, { key: updateKey, message: FROM_THE_UI }).then(reload);
+        const onClick = () => (Dialog ? open(Dialog, props) : attempt(run));
+        return (
+            <AllowedButton method={method} scope={job} className={className} onClick={onClick}>
+                {label}
+            </AllowedButton>
+        );
     };
-    const common = { job, cluster, updateKey, counts, onDone: reload };
+
+    let next = button("Pause", "pauseJobUpdate", "btn");
+    if (updatePaused(status)) next = button("Resume", "resumeJobUpdate", "btn go");
+    if (awaitsPromotion) next = button("Promote…", "promoteJobUpdate", "btn go", Promote);
     return (
         <div className="acts">
-            {error && (
-                <span className="t-failed" role="alert">
-                    {error}
-                </span>
-            )}
-            {awaitsPromotion ? (
-                <IfAllowed method="promoteJobUpdate" scope={job}>
-                    <button className="btn go" onClick={() => open(Promote, common)}>
-                        Promote…
-                    </button>
-                </IfAllowed>
-            ) : updatePaused(status) ? (
-                <IfAllowed method="resumeJobUpdate" scope={job}>
-                    <button className="btn go" onClick={ask("resumeJobUpdate")}>
-                        Resume
-                    </button>
-                </IfAllowed>
-            ) : (
-                <IfAllowed method="pauseJobUpdate" scope={job}>
-                    <button className="btn" onClick={ask("pauseJobUpdate")}>
-                        Pause
-                    </button>
-                </IfAllowed>
-            )}
-            <IfAllowed method="abortJobUpdate" scope={job}>
-                <button className="btn" onClick={() => open(Abort, common)}>
-                    Abort…
-                </button>
-            </IfAllowed>
-            {FORWARD.test(status) && (
-                <IfAllowed method="rollbackJobUpdate" scope={job}>
-                    <button className="btn warn" onClick={() => open(RollBack, common)}>
-                        Roll back…
-                    </button>
-                </IfAllowed>
-            )}
+            <ErrorText error={error} />
+            {next}
+            {button("Abort…", "abortJobUpdate", "btn", Abort)}
+            {FORWARD.test(status) && button("Roll back…", "rollbackJobUpdate", "btn warn", RollBack)}
         </div>
     );
 }

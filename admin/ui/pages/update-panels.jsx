@@ -1,10 +1,10 @@
 // The panels of the page of an update.
-import { useState } from "react";
 import { count, duration, expand, ranges, when } from "../lib/format.js";
 import { sentence } from "../lib/reasons.js";
 import { updateEnded, updateIcon, updateWord } from "../lib/states.js";
 import { byUser, instanceEventMessage, plainMessage } from "../lib/messages";
-import { Bar, Facts, Feed, FeedItem, Panel } from "../parts/basics.jsx";
+import { Bar, FactsPanel, Feed, FeedItem, PaddedPanel, Panel } from "../parts/basics.jsx";
+import { useFew } from "../parts/few";
 import { SettingsTable } from "../parts/settings";
 
 export const ACTIONS = {
@@ -48,17 +48,13 @@ const rollingTime = (events, now) =>
         0,
     );
 
-export const failuresAllowed = (s) => s.maxFailedInstances;
-
 function strategyOf(s) {
     const { queueStrategy, batchStrategy, varBatchStrategy } = s.updateStrategy ?? {};
     const pause = (batchStrategy ?? varBatchStrategy)?.autopauseAfterBatch ? ", with a pause after each" : "";
     if (varBatchStrategy) return { text: `Batches of ${varBatchStrategy.groupSizes.join(", ")}${pause}`, size: null };
+    const size = batchStrategy?.groupSize ?? s.updateGroupSize;
     if (batchStrategy || s.waitForBatchCompletion)
-        return {
-            text: `Batches of ${batchStrategy?.groupSize ?? s.updateGroupSize}, one after the other${pause}`,
-            size: batchStrategy?.groupSize ?? s.updateGroupSize,
-        };
+        return { text: `Batches of ${size}, one after the other${pause}`, size };
     return { text: `${queueStrategy?.groupSize ?? s.updateGroupSize} at a time`, size: null };
 }
 
@@ -74,32 +70,30 @@ export function Progress({ counts, total, settings, status, events, now }) {
             ? `about ${duration((rollingTime(events, now) / done) * left, true)} left`
             : "";
     return (
-        <Panel aria-label="Progress">
-            <div className="pb">
-                <div className="prog">
-                    <Bar
-                        size="tall"
-                        whole={total}
-                        parts={[
-                            { value: counts.running, className: "f-running" },
-                            { value: counts.failed, className: "f-failed" },
-                            { value: counts.killed + counts.done, className: "f-done" },
-                        ]}
-                    />
-                    <div className="ticks">
-                        <span>
-                            <b>{Math.floor((100 * shown) / Math.max(1, total))}%</b>
-                            {counts.killed > 0 && `, ${counts.killed} rolled back`}
-                            {changing > 0 && !updateEnded(status) && `, ${changing} changing now`}
-                            {size && isRolling
-                                ? `, batch ${Math.min(Math.ceil(total / size), Math.floor(done / size) + 1)} of ${Math.ceil(total / size)}`
-                                : ""}
-                        </span>
-                        <span>{eta}</span>
-                    </div>
+        <PaddedPanel aria-label="Progress">
+            <div className="prog">
+                <Bar
+                    size="tall"
+                    whole={total}
+                    parts={[
+                        { value: counts.running, className: "f-running" },
+                        { value: counts.failed, className: "f-failed" },
+                        { value: counts.killed + counts.done, className: "f-done" },
+                    ]}
+                />
+                <div className="ticks">
+                    <span>
+                        <b>{Math.floor((100 * shown) / Math.max(1, total))}%</b>
+                        {counts.killed > 0 && `, ${counts.killed} rolled back`}
+                        {changing > 0 && !updateEnded(status) && `, ${changing} changing now`}
+                        {size && isRolling
+                            ? `, batch ${Math.min(Math.ceil(total / size), Math.floor(done / size) + 1)} of ${Math.ceil(total / size)}`
+                            : ""}
+                    </span>
+                    <span>{eta}</span>
                 </div>
             </div>
-        </Panel>
+        </PaddedPanel>
     );
 }
 
@@ -141,21 +135,11 @@ const plural = (text) =>
 const UpdateEvent = ({ e }) => (e.isFirst ? "Update started" : sentence(updateWord(e.status))) + byUser(e.user);
 
 export function Events({ details, urlOf }) {
-    const [all, setAll] = useState(false);
-    const events = eventsOf(details);
+    const [events, toggle] = useFew(eventsOf(details), MOST_EVENTS, { most: 500 });
     return (
-        <Panel
-            title="Events"
-            right={
-                events.length > MOST_EVENTS && (
-                    <button className="link small" onClick={() => setAll(!all)}>
-                        {all ? "Fewer" : `All ${events.length}`}
-                    </button>
-                )
-            }
-        >
+        <Panel title="Events" right={toggle}>
             <Feed>
-                {events.slice(0, all ? 500 : MOST_EVENTS).map((e, i) => (
+                {events.map((e, i) => (
                     <FeedItem key={i} at={e.at} icon={e.icon} why={plainMessage(e.message)}>
                         {e.status ? (
                             <UpdateEvent e={e} />
@@ -177,46 +161,43 @@ export function Events({ details, urlOf }) {
 
 export function HowItProceeds({ settings, counts, summary, status }) {
     const option = (key) => summary.metadata?.find((m) => m.key === key)?.value;
-    const limit = failuresAllowed(settings) + 1;
+    const limit = settings.maxFailedInstances + 1;
     return (
-        <Panel title="How it proceeds">
-            <div className="pb">
-                <Facts
-                    facts={[
-                        ["Canaries", option("aurora.canary")],
-                        [
-                            "Surge",
-                            option("aurora.surge") && `up to ${count(+option("aurora.surge"), "extra instance")}`,
-                        ],
-                        ["Strategy", strategyOf(settings).text],
-                        ["Watches", `${duration(settings.minWaitInInstanceRunningMs)} after each start`],
-                        [
-                            "Only",
-                            settings.updateOnlyTheseInstances.length > 0 &&
-                                `instances ${ranges(expand(settings.updateOnlyTheseInstances))}`,
-                        ],
-                        [
-                            "Fails",
+        <FactsPanel
+            title="How it proceeds"
+            facts={[
+                ["Canaries", option("aurora.canary")],
+                [
+                    "Surge",
+                    option("aurora.surge") && `up to ${count(+option("aurora.surge"), "extra instance")}`,
+                ],
+                ["Strategy", strategyOf(settings).text],
+                ["Watches", `${duration(settings.minWaitInInstanceRunningMs)} after each start`],
+                [
+                    "Only",
+                    settings.updateOnlyTheseInstances.length > 0 &&
+                        `instances ${ranges(expand(settings.updateOnlyTheseInstances))}`,
+                ],
+                [
+                    "Fails",
+                    <>
+                        after {count(limit, "failed instance")}
+                        {counts.failed > 0 && (
                             <>
-                                after {count(limit, "failed instance")}
-                                {counts.failed > 0 && (
-                                    <>
-                                        , <b>{counts.failed} so far</b>
-                                    </>
-                                )}
-                            </>,
-                        ],
-                        ["Then", settings.rollbackOnFailure ? "rolls back" : "leaves the instances as they are"],
-                        ["Began", `${when(summary.state.createdTimestampMs)}${byUser(summary.user)}`],
-                        [
-                            "Ended",
-                            updateEnded(status) &&
-                                `${when(summary.state.lastModifiedTimestampMs)}, after ${duration(summary.state.lastModifiedTimestampMs - summary.state.createdTimestampMs)}`,
-                        ],
-                    ]}
-                />
-            </div>
-        </Panel>
+                                , <b>{counts.failed} so far</b>
+                            </>
+                        )}
+                    </>,
+                ],
+                ["Then", settings.rollbackOnFailure ? "rolls back" : "leaves the instances as they are"],
+                ["Began", `${when(summary.state.createdTimestampMs)}${byUser(summary.user)}`],
+                [
+                    "Ended",
+                    updateEnded(status) &&
+                        `${when(summary.state.lastModifiedTimestampMs)}, after ${duration(summary.state.lastModifiedTimestampMs - summary.state.createdTimestampMs)}`,
+                ],
+            ]}
+        />
     );
 }
 

@@ -1,28 +1,20 @@
 // The page of an update: does it go well, or must I stop it?
 import { call } from "../lib/api.js";
 import { count, expand, number } from "../lib/format.js";
-import { instanceUrl, jobKey, jobName, taskUrl } from "../lib/jobs.js";
-import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
+import { countStates } from "../lib/instances.js";
+import { instanceUrl, jobKey, jobName, jobUrl, taskUrl } from "../lib/jobs.js";
+import { useEvents, useNow, useRead } from "../lib/live.js";
 import { updateEnded, updatePaused, updateWord } from "../lib/states.js";
 import { useJobStatus } from "../lib/status";
 import { reasonSentence } from "../lib/messages";
 import { useDialog } from "../parts/actions.jsx";
-import { Note, Panel, ReadError } from "../parts/basics.jsx";
+import { lead, Notice, Panel, ReadError } from "../parts/basics.jsx";
 import { InstanceGrid } from "../parts/cells.jsx";
 import { Extras } from "../parts/extras";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { FailedTask, useFailedTasks } from "./job-notes";
 import { Buttons } from "./update-actions.jsx";
-import {
-    actionOf,
-    ACTIONS,
-    Events,
-    failuresAllowed,
-    HowItProceeds,
-    Progress,
-    WhatChanges,
-    wordsFor,
-} from "./update-panels.jsx";
+import { actionOf, ACTIONS, Events, HowItProceeds, Progress, WhatChanges, wordsFor } from "./update-panels.jsx";
 
 async function readUpdate(job, id) {
     const { detailsList } = await call("getJobUpdateDetails", { query: { key: { job: jobKey(job), id } } });
@@ -63,11 +55,7 @@ function instancesOf({ update, instanceEvents }) {
         .map((n) => ({ number: n, state: last.has(n) ? ACTIONS[actionOf(update, last.get(n))][0] : "next" }));
 }
 
-function progressOf(items) {
-    const counts = { running: 0, done: 0, starting: 0, failed: 0, stopping: 0, killed: 0, next: 0 };
-    for (const i of items) counts[i.state]++;
-    return counts;
-}
+const NO_PROGRESS = { running: 0, done: 0, starting: 0, failed: 0, stopping: 0, killed: 0, next: 0 };
 
 const versionOf = (config) => config?.metadata?.find((m) => m.key === "version")?.value;
 
@@ -77,7 +65,7 @@ function titleOf({ instructions }, job) {
     return version && version !== before ? `Update to version ${version}` : `Update of ${job.name}`;
 }
 
-function Answer({ status, counts, total, settings, lastMessage, awaitsPromotion, waitingFor }) {
+function Answer({ status, counts, total, settings, lastMessage, awaitsPromotion, waitingFor = "" }) {
     const done = `${number(counts.running)} of ${count(total, "instance")} ${counts.running === 1 || total === 1 ? "is" : "are"} updated`;
     const failed = counts.failed ? `, ${number(counts.failed)} ${counts.failed === 1 ? "has" : "have"} failed` : "";
     if (status === "ROLLED_FORWARD" && counts.done) {
@@ -85,63 +73,27 @@ function Answer({ status, counts, total, settings, lastMessage, awaitsPromotion,
         return <b>It is done: {counts.running ? `${number(counts.running)} updated, and ${removed}` : removed}.</b>;
     }
     if (status === "ROLLED_FORWARD")
-        return (
-            <>
-                <b>It is done: {total === 1 ? "its instance is" : `all ${number(total)} instances are`} updated.</b>
-            </>
-        );
-    if (status === "ROLLED_BACK")
-        return (
-            <>
-                <b>It was rolled back.</b> {lastMessage}
-            </>
-        );
-    if (status === "ROLLING_BACK")
-        return (
-            <>
-                <b>
-                    It is rolling back: {number(counts.killed)} of {count(total - counts.next, "instance")} restored.
-                </b>{" "}
-                {lastMessage} {waitingFor}
-            </>
-        );
+        return <b>It is done: {total === 1 ? "its instance is" : `all ${number(total)} instances are`} updated.</b>;
+    if (status === "ROLLED_BACK") return lead("It was rolled back.", lastMessage);
+    if (status === "ROLLING_BACK") {
+        const restored = `${number(counts.killed)} of ${count(total - counts.next, "instance")} restored`;
+        return lead(`It is rolling back: ${restored}.`, `${lastMessage} ${waitingFor}`);
+    }
     if (updateEnded(status))
-        return (
-            <>
-                <b>
-                    It has {status === "ABORTED" ? "been aborted" : "failed"}: {done}
-                    {failed}.
-                </b>{" "}
-                {lastMessage}
-            </>
-        );
-    if (updatePaused(status))
-        return (
-            <>
-                <b>
-                    It is paused: {done}
-                    {failed}.
-                </b>{" "}
-                {awaitsPromotion ? "Check the canaries, then promote or roll back." : "Resume it to continue."}
-            </>
-        );
-    const limit = failuresAllowed(settings) + 1;
-    return (
-        <>
-            <b>
-                {done}
-                {failed}.
-            </b>{" "}
-            It {settings.rollbackOnFailure ? "rolls back" : "stops"} after {count(limit, "failed instance")}.{" "}
-            {waitingFor}
-        </>
-    );
+        return lead(`It has ${status === "ABORTED" ? "been aborted" : "failed"}: ${done}${failed}.`, lastMessage);
+    if (updatePaused(status)) {
+        const next = awaitsPromotion ? "Check the canaries, then promote or roll back." : "Resume it to continue.";
+        return lead(`It is paused: ${done}${failed}.`, next);
+    }
+
+    const limit = count(settings.maxFailedInstances + 1, "failed instance");
+    const reaction = settings.rollbackOnFailure ? "rolls back" : "stops";
+    return lead(`${done}${failed}.`, `It ${reaction} after ${limit}. ${waitingFor}`);
 }
 
 const isSetback = ({ status, action }) => ["ROLLING_BACK", "FAILED", "INSTANCE_UPDATE_FAILED"].includes(status ?? action);
 
 export function UpdatePage({ job, id }) {
-    const cluster = useCluster();
     const now = useNow(2000);
     const details = useUpdate(job, id);
     const [open, dialog] = useDialog();
@@ -159,14 +111,18 @@ export function UpdatePage({ job, id }) {
                     answer={d === null && details.error === null ? "\u00a0" : "It is not known."}
                 />
                 <ReadError of={details} what="the update" />
-                <Missing details={details} job={job} />
+                {details.isRead && !details.error && (
+                    <Notice title="There is no such update">
+                        It may have been pruned. <a href={jobUrl(job)}>The job's page</a> lists those that are kept.
+                    </Notice>
+                )}
             </>
         );
     }
     const { summary, instructions } = d.update;
     const { status } = summary.state;
     const items = instancesOf(d);
-    const counts = progressOf(items);
+    const counts = { ...NO_PROGRESS, ...countStates(items) };
     const lastMessage = reasonSentence(d.updateEvents.findLast((e) => e.message)?.message);
     const live = jobStatus?.updateId === id ? jobStatus : {};
     const extras = (live.instances ?? [])
@@ -180,7 +136,7 @@ export function UpdatePage({ job, id }) {
         const task = failed.find(({ instance }) => instance === n);
         return task ? taskUrl(job, task.id) : instanceUrl(job, n);
     };
-    const common = { job, cluster, status, counts, settings, total: items.length, awaitsPromotion };
+    const common = { job, status, counts, settings, total: items.length, awaitsPromotion };
     return (
         <>
             <Head
@@ -222,21 +178,5 @@ export function UpdatePage({ job, id }) {
             </div>
             {dialog}
         </>
-    );
-}
-
-/** The reading has worked, and there is no such update. */
-function Missing({ details, job }) {
-    if (details.error || !details.isRead) return null;
-    return (
-        <Panel>
-            <Note icon="waiting" title="There is no such update">
-                It may have been pruned.{" "}
-                <a href={`/scheduler/${[job.role, job.environment, job.name].map(encodeURIComponent).join("/")}`}>
-                    The job's page
-                </a>{" "}
-                lists those that are kept.
-            </Note>
-        </Panel>
     );
 }

@@ -1,64 +1,46 @@
 // Updates of all jobs: what is being changed now, and what was lately?
-import { call } from "../lib/api.js";
 import { count, duration, fullTime, number, when } from "../lib/format.js";
 import { jobName, updateUrl } from "../lib/jobs.js";
-import { useEvents, useNow, useRead } from "../lib/live.js";
+import { useNow } from "../lib/live.js";
 import { UPDATE_ACTIVE, updateIcon, updatePaused, updateWord } from "../lib/states.js";
 import { userName } from "../lib/messages";
-import { Name, Note, Panel, ReadError } from "../parts/basics.jsx";
+import { useUpdates } from "../lib/updates";
+import { Name, Note, Panel, ReadError, Table } from "../parts/basics.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
 
 const ENDED = ["ROLLED_FORWARD", "ROLLED_BACK", "ABORTED", "ERROR", "FAILED"];
 const LIMIT = 100;
+const COLUMNS = { Job: "w35", State: "", By: "w160 opt", Began: "num w100 opt" };
 
-const Table = ({ updates, now, isActive }) => (
-    <table className="list">
-        <thead>
-            <tr>
-                <th className="w35">Job</th>
-                <th>State</th>
-                <th className="w160 opt">By</th>
-                <th className="num w100 opt">Began</th>
-                <th className="num w120 opt">{isActive ? "For" : "Took"}</th>
+const UpdateTable = ({ updates, now, isActive }) => (
+    <Table className="list" columns={{ ...COLUMNS, [isActive ? "For" : "Took"]: "num w120 opt" }}>
+        {updates.map(({ key, user, state }) => (
+            <tr key={jobName(key.job) + key.id}>
+                <td>
+                    <Name text={jobName(key.job)} href={updateUrl(key.job, key.id)} />
+                </td>
+                <td>
+                    <Icon name={updateIcon(state.status)} /> {updateWord(state.status)}
+                </td>
+                <td className="opt dim">
+                    <Name text={userName(user) || "–"} />
+                </td>
+                <td className="num opt dim" title={fullTime(state.createdTimestampMs)}>
+                    {when(state.createdTimestampMs)}
+                </td>
+                <td className="num opt dim">
+                    {duration((isActive ? now : state.lastModifiedTimestampMs) - state.createdTimestampMs)}
+                </td>
             </tr>
-        </thead>
-        <tbody>
-            {updates.map(({ key, user, state }) => (
-                <tr key={jobName(key.job) + key.id}>
-                    <td>
-                        <Name text={jobName(key.job)} href={updateUrl(key.job, key.id)} />
-                    </td>
-                    <td>
-                        <Icon name={updateIcon(state.status)} /> {updateWord(state.status)}
-                    </td>
-                    <td className="opt dim">
-                        <Name text={userName(user) || "–"} />
-                    </td>
-                    <td className="num opt dim" title={fullTime(state.createdTimestampMs)}>
-                        {when(state.createdTimestampMs)}
-                    </td>
-                    <td className="num opt dim">
-                        {duration((isActive ? now : state.lastModifiedTimestampMs) - state.createdTimestampMs)}
-                    </td>
-                </tr>
-            ))}
-        </tbody>
-    </table>
+        ))}
+    </Table>
 );
-
-const read = (updateStatuses) => async () =>
-    (await call("getJobUpdateSummaries", { jobUpdateQuery: { updateStatuses, limit: LIMIT } })).updateSummaries ?? [];
 
 export function UpdatesPage() {
     const now = useNow();
-    const active = useRead(read(UPDATE_ACTIVE), [], 1000);
-    const ended = useRead(read(ENDED), [], 1000);
-    useEvents({ kinds: ["update"] }, (events) => {
-        if (!events.some((e) => e.status)) return;
-        active.reload();
-        ended.reload();
-    });
+    const active = useUpdates({ updateStatuses: UPDATE_ACTIVE, limit: LIMIT });
+    const ended = useUpdates({ updateStatuses: ENDED, limit: LIMIT });
     const list = [...(active.data ?? [])].sort((a, b) => updatePaused(b.state.status) - updatePaused(a.state.status));
     const paused = list.filter((u) => updatePaused(u.state.status)).length;
     const answer =
@@ -79,13 +61,13 @@ export function UpdatesPage() {
             <ReadError of={active} what="the updates" />
             {list.length > 0 && (
                 <Panel title="In progress">
-                    <Table updates={list} now={now} isActive />
+                    <UpdateTable updates={list} now={now} isActive />
                 </Panel>
             )}
             {ended.data && (
                 <Panel title="Recently completed">
                     {ended.data.length ? (
-                        <Table updates={ended.data} now={now} />
+                        <UpdateTable updates={ended.data} now={now} />
                     ) : (
                         <Note icon="done" title="No update has completed yet">
                             To change a job, press “Change…” on its page.

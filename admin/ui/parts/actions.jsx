@@ -2,21 +2,16 @@
 import { useState } from "react";
 import { change, post } from "../lib/api.js";
 import { count, parseRanges, ranges } from "../lib/format.js";
-import { jobKey, jobName } from "../lib/jobs.js";
+import { jobKey } from "../lib/jobs.js";
 import { jobArgument, shellWord } from "../lib/commands";
+import { useCluster } from "../lib/live.js";
 import { FROM_THE_UI } from "../lib/messages";
 import { hasStep, usePlan } from "../lib/plan";
-import { Confirm } from "./dialog.jsx";
+import { Closing, Confirm } from "./dialog.jsx";
+import { Field } from "./fields";
 import { ConfirmPlan } from "./planned";
 
-/** A field for instance numbers. value and onChange carry the text; all: the numbers that exist. */
-export const Numbers = ({ value, onChange, hint }) => (
-    <label>
-        Instances
-        <input value={value} onChange={(e) => onChange(e.target.value)} autoComplete="off" spellCheck="false" />
-        <span className="small">{hint}</span>
-    </label>
-);
+export const Numbers = (field) => <Field label="Instances" autoComplete="off" spellCheck="false" {...field} />;
 
 /** isPartial: the job has instances besides `all`, so no action may address the whole job. */
 export function useNumbers(all, isPartial, first = all) {
@@ -35,7 +30,7 @@ export function useNumbers(all, isPartial, first = all) {
 export const subject = (chosen, isAll) =>
     chosen.length === 1 ? `instance ${chosen[0]}` : `${isAll ? "all " : ""}${count(chosen.length, "instance")}`;
 
-export function Kill({ job, cluster, all, first, isPartial, isWholeJob, onClose }) {
+export function Kill({ job, cluster, all, first, isPartial, isWholeJob }) {
     const { text, setText, chosen, isAll, problem } = useNumbers(all, isPartial, first);
     const args = { job: jobKey(job), ...(!isAll && { instances: chosen }), message: FROM_THE_UI };
     const planned = usePlan("killTasks", problem ? null : args);
@@ -54,16 +49,15 @@ export function Kill({ job, cluster, all, first, isPartial, isWholeJob, onClose 
             action={problem ? "Kill" : `Kill ${count(chosen.length, "instance")}`}
             isDanger
             isReady={hasStep(planned.plan, "STOP")}
-            onClose={onClose}
         >
             {all.length > 1 && !isWholeJob && (
-                <Numbers value={text} onChange={setText} hint="To kill only some, write 17, 44, 80–85" />
+                <Numbers value={text} onText={setText} hint="To kill only some, write 17, 44, 80–85" />
             )}
         </ConfirmPlan>
     );
 }
 
-export function Scale({ job, cluster, current, isCron, onClose }) {
+export function Scale({ job, cluster, current, isCron }) {
     const [text, setText] = useState(String(current + 1));
     const least = isCron ? 1 : 0;
     const n = /^\d{1,6}$/.test(text.trim()) && +text >= least ? +text : -1;
@@ -78,17 +72,13 @@ export function Scale({ job, cluster, current, isCron, onClose }) {
             keep="Cancel"
             action={n < 0 ? "Scale" : `Scale to ${count(n, "instance")}`}
             isReady={hasStep(planned.plan, "START", "STOP", "CHANGE")}
-            onClose={onClose}
         >
-            <label>
-                Instances
-                <input type="number" min={least} value={text} onChange={(e) => setText(e.target.value)} data-first />
-            </label>
+            <Field label="Instances" type="number" min={least} value={text} onText={setText} data-first />
         </ConfirmPlan>
     );
 }
 
-export function StartCron({ job, cluster, onClose }) {
+export function StartCron({ job, cluster }) {
     const planned = usePlan("startCronJob", { job: jobKey(job) });
     return (
         <ConfirmPlan
@@ -98,12 +88,11 @@ export function StartCron({ job, cluster, onClose }) {
             keep="Wait for the schedule"
             action="Start it now"
             isReady={hasStep(planned.plan, "START")}
-            onClose={onClose}
         />
     );
 }
 
-export const Deschedule = ({ job, cluster, schedule, onClose }) => (
+export const Deschedule = ({ job, cluster, schedule }) => (
     <Confirm
         title={`Take ${job.name} off the schedule?`}
         steps={[
@@ -117,12 +106,11 @@ export const Deschedule = ({ job, cluster, schedule, onClose }) => (
         action="Take it off the schedule"
         isDanger
         run={() => change("descheduleCronJob", { job: jobKey(job) })}
-        onClose={onClose}
     />
 );
 
 /** failures: the answer of /massfailure. */
-export const ConfirmFailure = ({ failures, onClose }) => (
+export const ConfirmFailure = ({ failures }) => (
     <Confirm
         title={`Start ${count(failures.waitingTasks, "task")} elsewhere now?`}
         steps={[
@@ -134,20 +122,26 @@ export const ConfirmFailure = ({ failures, onClose }) => (
         keep="Let them wait"
         action={`Start ${count(failures.waitingTasks, "task")}`}
         run={() => post("/massfailure")}
-        onClose={onClose}
     />
 );
 
 /**
- * Buttons that open a dialog: [open, dialog]. open(Dialog, props). With the prop `follows`, the dialog
- * also gets the present props of that name in `latest`.
+ * Buttons that open a dialog: [open, dialog]. open(Dialog, props). The dialog also gets `cluster`, and with the prop
+ * `follows` the present props of that name in `latest`.
+ * @returns {[(dialog: unknown, props: object) => void, import("react").ReactNode]}
  */
 export function useDialog(latest = {}) {
     const [dialog, setDialog] = useState(null);
+    const cluster = useCluster();
     const open = (Which, props) => setDialog({ Which, props });
     const onClose = (done) => {
         setDialog(null);
         dialog.props.onDone?.(done);
     };
-    return [open, dialog && <dialog.Which {...dialog.props} {...latest[dialog.props.follows]} onClose={onClose} />];
+    const shown = dialog && (
+        <Closing.Provider value={onClose}>
+            <dialog.Which cluster={cluster} {...dialog.props} {...latest[dialog.props.follows]} />
+        </Closing.Provider>
+    );
+    return [open, shown];
 }

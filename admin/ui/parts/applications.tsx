@@ -1,9 +1,9 @@
 // Applications as rows, trouble first.
-import { useState } from "react";
 import { applicationUrl, runningSentence, servicesDown, type Application } from "../lib/applications";
 import { isProduction, jobName } from "../lib/jobs.js";
 import { isSafe } from "../lib/links.js";
 import { Name, Panel, Table } from "./basics.jsx";
+import { useFew } from "./few";
 import { Icon } from "./icons.jsx";
 
 const FEW = 12;
@@ -36,9 +36,6 @@ interface Props {
 }
 
 export function ApplicationTable({ applications, status }: Props) {
-    const [showsAll, setShowsAll] = useState(false);
-    if (!applications.length) return null;
-
     const rows = applications.map((app) => {
         const down = servicesDown(app, status);
         if (down.length) return { ...app, state: "DOWN" as const, summary: downSentence(down) };
@@ -46,23 +43,17 @@ export function ApplicationTable({ applications, status }: Props) {
         return app.state === "RELEASE_FAILED" ? { ...app, summary: runningSentence(app, status) } : app;
     });
     rows.sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state) || +isProduction(b.key) - +isProduction(a.key));
+    const [shown, toggle] = useFew(rows, FEW);
+    if (!rows.length) return null;
+
     return (
-        <Panel
-            title="Applications"
-            right={
-                rows.length > FEW && (
-                    <button className="link small" onClick={() => setShowsAll(!showsAll)}>
-                        {showsAll ? "Fewer" : `All ${rows.length}`}
-                    </button>
-                )
-            }
-        >
+        <Panel title="Applications" right={toggle}>
             <Table
                 className="list"
                 aria-label="Applications"
                 columns={{ Application: "w280", Release: "w80", State: "", Addresses: "w30" }}
             >
-                {rows.slice(0, showsAll ? undefined : FEW).map(({ key, release, state, summary, addresses }) => {
+                {shown.map(({ key, release, state, summary, addresses }) => {
                     const [icon, word] = STATES[state];
                     return (
                         <tr key={jobName(key)}>

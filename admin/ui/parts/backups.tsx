@@ -1,11 +1,11 @@
 // The age of each off-site backup, and the data that has none.
-import { useState } from "react";
 import { call } from "../lib/api.js";
 import type { JobKey } from "../lib/deploy";
 import { duration, fullTime } from "../lib/format.js";
 import { isProduction, jobName } from "../lib/jobs.js";
-import { useNow, usePoll, useRead } from "../lib/live.js";
+import { useCall, useNow, usePoll, useRead } from "../lib/live.js";
 import { Panel, Table } from "./basics.jsx";
+import { useFew } from "./few";
 
 const FEW = 8;
 
@@ -103,18 +103,12 @@ const Row = ({ item, now }: { item: Item; now: number }) => (
 
 export function BackupsPanel({ data, withState = false }: { data: StoredData; withState?: boolean }) {
     const now = useNow();
-    const [showsAll, setShowsAll] = useState(false);
-    const items = listItems(data, withState);
+    const [items, toggle] = useFew(listItems(data, withState), FEW, { more: "All" });
     if (!items.length) return null;
-    const toggle = (
-        <button className="link small" onClick={() => setShowsAll(!showsAll)}>
-            {showsAll ? "Fewer" : "All"}
-        </button>
-    );
     return (
-        <Panel title="Off-site backups" id="backups" note={noteOn(data)} right={items.length > FEW && toggle}>
+        <Panel title="Off-site backups" id="backups" note={noteOn(data)} right={toggle}>
             <Table aria-label="Off-site backups" columns={{ Data: "", Newest: "w120" }}>
-                {items.slice(0, showsAll ? undefined : FEW).map((item) => (
+                {items.map((item) => (
                     <Row key={nameOf(item)} item={item} now={now} />
                 ))}
             </Table>
@@ -138,7 +132,7 @@ export function JobsBackups({ jobs }: { jobs: JobKey[] }) {
 
 /** Of the whole cluster. Null until the first attempt has ended. */
 export function useStoredData(): StoredData | null {
-    const read = useRead(() => call("listVolumes", {}), [], 60000);
+    const read = useCall("listVolumes", {}, 60000);
     usePoll(read.reload);
     return read.data ?? (read.error ? {} : null);
 }

@@ -18,6 +18,13 @@ export const Panel = ({ title, note, right, children, className = "", ...rest })
     </section>
 );
 
+/** `body`: further classes of the padded part. @param {Record<string, import("react").ReactNode>} props */
+export const PaddedPanel = ({ body = "", children, ...panel }) => (
+    <Panel {...panel}>
+        <div className={`pb ${body}`}>{children}</div>
+    </Panel>
+);
+
 /** A panel that is folded away until somebody wants it. */
 export const Fold = ({ title, note, open = false, onToggle, children }) => (
     <section className="panel">
@@ -31,18 +38,25 @@ export const Fold = ({ title, note, open = false, onToggle, children }) => (
     </section>
 );
 
-/** columns: {heading: the classes of its cell, ...}, from the left. The children are the rows. */
-export const Table = ({ columns, children, ...rest }) => (
-    <table {...rest}>
-        <thead>
-            <tr>
-                {Object.entries(columns).map(([heading, className]) => (
+/** columns: {heading: the classes of its cell, or false to leave it out, ...}. `unseen` is only for screen readers. */
+export const Heads = ({ columns, unseen }) => (
+    <thead>
+        <tr>
+            {Object.entries(columns)
+                .filter(([, className]) => className !== false)
+                .map(([heading, className]) => (
                     <th key={heading} className={className}>
-                        {heading}
+                        {heading === unseen ? <span className="sr">{heading}</span> : heading}
                     </th>
                 ))}
-            </tr>
-        </thead>
+        </tr>
+    </thead>
+);
+
+/** The children are the rows. */
+export const Table = ({ columns, unseen = "", children, ...rest }) => (
+    <table {...rest}>
+        <Heads columns={columns} unseen={unseen} />
         <tbody>{children}</tbody>
     </table>
 );
@@ -108,17 +122,33 @@ export const Choice = ({ label, options, value, onChange }) => (
 );
 
 /** facts: [[name, value], ...]; those without a value are left out. */
-export const Facts = ({ facts }) => (
-    <dl className="facts">
-        {facts
-            .filter(([, value]) => value !== null && value !== undefined && value !== "" && value !== false)
-            .map(([name, value]) => (
-                <Fragment key={name}>
-                    <dt>{name}</dt>
-                    <dd>{value}</dd>
-                </Fragment>
-            ))}
-    </dl>
+export const FactsPanel = ({ facts, ...panel }) => (
+    <PaddedPanel {...panel}>
+        <dl className="facts">
+            {facts
+                .filter(([, value]) => value !== null && value !== undefined && value !== "" && value !== false)
+                .map(([name, value]) => (
+                    <Fragment key={name}>
+                        <dt>{name}</dt>
+                        <dd>{value}</dd>
+                    </Fragment>
+                ))}
+        </dl>
+    </PaddedPanel>
+);
+
+export const Joined = ({ parts, by }) => parts.flatMap((part, i) => [i > 0 && by, <span key={i}>{part}</span>]);
+
+/** links: [[name, url], ...], to other sites. */
+export const Links = ({ links, by }) => (
+    <Joined parts={links.map(([name, url]) => <a href={url} rel="noreferrer">{name}</a>)} by={by} />
+);
+
+/** The answer of a page: its main sentence in bold, and then the rest. */
+export const lead = (main, rest) => (
+    <>
+        <b>{main}</b> {rest}
+    </>
 );
 
 export const Feed = ({ wide, children }) => <ul className={`feed ${wide ? "wide" : ""}`}>{children}</ul>;
@@ -147,6 +177,13 @@ export const Note = ({ icon, title, children }) => (
             {children && <div className="dim">{children}</div>}
         </div>
     </div>
+);
+
+/** A Note in a panel of its own. */
+export const Notice = ({ icon = "waiting", className = "", title, children }) => (
+    <Panel className={className}>
+        <Note {...{ icon, title, children }} />
+    </Panel>
 );
 
 /** For panels: the error of a reading that has never worked, or nothing. */

@@ -1,44 +1,36 @@
 // Instances as a grid in which the place tells the number.
 import { useRef } from "react";
 import { count } from "../lib/format.js";
+import { countStates } from "../lib/instances.js";
 import { FAMILIES, FAMILY_WORD } from "../lib/states.js";
 import { Icon } from "./icons.jsx";
 import { Squares } from "./squares.jsx";
 
 const MOST_CELLS = 400;
 
-const cellClass = {
-    failed: "s-failed",
-    lost: "s-lost",
-    waiting: "s-waiting",
-    starting: "s-starting",
-    stopping: "s-stopping",
-    next: "s-next",
-    done: "s-next",
-    killed: "s-next",
-};
+function cellClass(state) {
+    if (state === "running") return "cell";
+    return ["done", "killed"].includes(state) ? "cell s-next" : `cell s-${state}`;
+}
 
 function useArrows() {
     const box = useRef();
     const onKeyDown = (e) => {
-        const step = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: "up", ArrowDown: "down", Home: "first", End: "last" }[
-            e.key
-        ];
-        if (!step) return;
-        e.preventDefault();
         const cells = [...box.current.children];
         const columns = getComputedStyle(box.current).gridTemplateColumns.split(" ").length;
         const now = cells.indexOf(document.activeElement);
-        const moves = { up: now - columns, down: now + columns, first: 0, last: cells.length - 1 };
-        const next = now < 0 ? 0 : typeof step === "number" ? now + step : moves[step];
-        cells[next]?.focus();
+        const toEnd = cells.length - 1 - now;
+        const steps = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -columns, ArrowDown: columns, Home: -now, End: toEnd };
+        if (!(e.key in steps)) return;
+
+        e.preventDefault();
+        cells[now < 0 ? 0 : now + steps[e.key]]?.focus();
     };
     return { ref: box, onKeyDown };
 }
 
 function Legend({ items, words, hint }) {
-    const counts = {};
-    for (const i of items) counts[i.state] = (counts[i.state] ?? 0) + 1;
+    const counts = countStates(items);
     return (
         <div className="legend">
             {[...FAMILIES]
@@ -48,7 +40,7 @@ function Legend({ items, words, hint }) {
                     (state) =>
                         counts[state] && (
                             <span key={state}>
-                                <i className={`cell ${cellClass[state] ?? ""}`}>
+                                <i className={cellClass(state)}>
                                     {!["running", "next"].includes(state) && <Icon name={state} />}
                                 </i>
                                 {words[state]} {counts[state]}
@@ -72,7 +64,7 @@ const SmallGrid = ({ items, words, urlOf, onOpen }) => (
             <a
                 key={i.number}
                 href={urlOf(i)}
-                className={`cell ${cellClass[i.state] ?? ""}`}
+                className={cellClass(i.state)}
                 tabIndex="-1"
                 aria-label={`${i.number}: ${words[i.state]}`}
                 onClick={

@@ -1,6 +1,6 @@
 // Curves and columns over time, drawn with SVG attributes.
 import { clock, day, number } from "../lib/format.js";
-import { Icon } from "./icons.jsx";
+import { Icon, IconWords } from "./icons.jsx";
 
 const WIDTH = 720;
 const DASH = 5;
@@ -36,7 +36,7 @@ function markText(value) {
     return size > 0 && size < 0.001 ? value.toExponential(1) : number(value);
 }
 
-export const Scale = ({ marks }) => (
+const Scale = ({ marks }) => (
     <div className="y" aria-hidden="true">
         {marks.map((m) => (
             <span key={m}>{markText(m)}</span>
@@ -82,8 +82,15 @@ export function TimeAxis({ from, to, parts = 6 }) {
     );
 }
 
-export const GridLines = ({ height, n = 3 }) => (
-    <path className="grid" d={Array.from({ length: n }, (_, i) => `M0 ${(height * i) / (n - 1)}H${WIDTH}`).join("")} />
+/** One row of a <figure className="chart">: a scale with these `marks`, and a grid behind the children. */
+export const Plot = ({ marks, height, className = "", children, ...rest }) => (
+    <>
+        <Scale marks={marks} />
+        <svg className={`plot ${className}`} viewBox={`0 0 ${WIDTH} ${height}`} preserveAspectRatio="none" {...rest}>
+            <path className="grid" d={[0, height / 2, height].map((y) => `M0 ${y}H${WIDTH}`).join("")} />
+            {children}
+        </svg>
+    </>
 );
 
 /**
@@ -159,9 +166,7 @@ export function TaskChart({ history, hours }) {
                     <Icon name="running" /> <b>{number(now.running ?? 0)}</b> running
                 </span>
             </div>
-            <Scale marks={[high, low]} />
-            <svg className="plot" viewBox={`0 0 ${WIDTH} ${HEIGHT[0]}`} preserveAspectRatio="none">
-                <GridLines height={HEIGHT[0]} />
+            <Plot marks={[high, low]} height={HEIGHT[0]}>
                 <Curve
                     height={HEIGHT[0]}
                     points={steps.map((s, i) => [
@@ -169,18 +174,12 @@ export function TaskChart({ history, hours }) {
                         s.running === null ? null : (s.running - low) / (high - low),
                     ])}
                 />
-            </svg>
+            </Plot>
             <div className="cap">
                 <span>Not running, on a scale of their own:</span>
-                {[...NOT_RUNNING].reverse().map((f) => (
-                    <span key={f}>
-                        <Icon name={f} /> {f === "failed" ? "failed" : f}
-                    </span>
-                ))}
+                <IconWords entries={[...NOT_RUNNING].reverse().map((f) => [f])} />
             </div>
-            <Scale marks={[most, most / 2, 0]} />
-            <svg className="plot tall" viewBox={`0 0 ${WIDTH} ${HEIGHT[1]}`} preserveAspectRatio="none">
-                <GridLines height={HEIGHT[1]} />
+            <Plot marks={[most, most / 2, 0]} height={HEIGHT[1]} className="tall">
                 {steps.map((s, i) => {
                     let y = HEIGHT[1];
                     return NOT_RUNNING.map((f) => {
@@ -200,7 +199,7 @@ export function TaskChart({ history, hours }) {
                         );
                     });
                 })}
-            </svg>
+            </Plot>
             <TimeAxis from={steps[0].at} to={history.now} />
         </figure>
     );

@@ -1,12 +1,14 @@
 // Dialogs: each asks its question with a number and says what happens, what stays, and the same as a command.
-import { useEffect, useId, useRef, useState } from "react";
+import { createContext, useContext, useEffect, useId, useRef, useState } from "react";
+import { useAttempt } from "../lib/attempt";
+import { Refusal } from "./fields";
 import { Icon } from "./icons.jsx";
 
 /**
  * The browser makes the page behind it inert, keeps the focus inside, and puts it back. The focus begins at what has
  * data-first.
  */
-export function Dialog({ title, onClose, children, foot = null }) {
+export function Dialog({ title, onClose, children }) {
     const box = useRef();
     const id = useId();
     useEffect(() => {
@@ -25,11 +27,13 @@ export function Dialog({ title, onClose, children, foot = null }) {
             <div className="inside">
                 <h2 id={id}>{title}</h2>
                 {children}
-                {foot}
             </div>
         </dialog>
     );
 }
+
+/** The function that closes a Confirm. Its argument says whether the action was done. */
+export const Closing = createContext(null);
 
 /**
  * steps: [[icon, what happens], ...]. typed: what must be typed before the button works. run() does it; it may refuse
@@ -48,21 +52,14 @@ export function Confirm({
     isDanger = false,
     isReady = true,
     run,
-    onClose,
 }) {
+    const onClose = useContext(Closing);
     const [text, setText] = useState("");
-    const [state, setState] = useState({ busy: false, error: null });
-    const canRun = isReady && !state.busy && (!typed || text.trim() === typed);
-    const onSubmit = async (e) => {
+    const { isBusy, error, attempt } = useAttempt();
+    const canRun = isReady && !isBusy && (!typed || text.trim() === typed);
+    const onSubmit = (e) => {
         e.preventDefault();
-        if (!canRun) return;
-        setState({ busy: true, error: null });
-        try {
-            await run();
-            onClose(true);
-        } catch (error) {
-            setState({ busy: false, error });
-        }
+        if (canRun) attempt(() => run().then(() => onClose(true)));
     };
     return (
         <Dialog title={title} onClose={() => onClose(false)}>
@@ -98,11 +95,7 @@ export function Confirm({
                             <code className="cli">{command}</code>
                         </div>
                     )}
-                    {state.error && (
-                        <p className="refused" role="alert">
-                            <Icon name="failed" /> {state.error.message}
-                        </p>
-                    )}
+                    <Refusal error={error} />
                 </div>
                 <div className="foot">
                     <button
@@ -114,7 +107,7 @@ export function Confirm({
                         {keep}
                     </button>
                     <button className={`btn ${isDanger ? "bad" : "go"}`} disabled={!canRun}>
-                        {state.busy ? "Asking the scheduler…" : action}
+                        {isBusy ? "Asking the scheduler…" : action}
                     </button>
                 </div>
             </form>

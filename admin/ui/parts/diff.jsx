@@ -1,8 +1,8 @@
 // Configurations side by side.
-import { useState } from "react";
 import { splitChange } from "../lib/config.js";
 import { count } from "../lib/format.js";
 import { diffLines } from "../lib/line-diff";
+import { useSwitch } from "./few";
 
 const ChangedLines = ({ text, other, Tag }) => (
     <code className="wrap lines" tabIndex={0}>
@@ -43,11 +43,11 @@ const Same = ({ rows }) => rows.map((r) => `${r.name} ${r.texts[0]}`).join(" · 
 
 /** rows: [{name, texts, same, isDetail}]. Without `heads` there is one column. `marks` are the columns' elements for what differs. */
 export function FieldTable({ heads, marks, rows }) {
-    const [all, setAll] = useState(false);
+    const [all, toggle] = useSwitch("Show all", heads ? "Show only what differs" : "Show less");
     const differing = rows.filter((r) => !r.same);
     const same = rows.filter((r) => r.same);
     const short = same.filter((r) => !r.isDetail);
-    if (!heads) return <OneConfig rows={rows} all={all} setAll={setAll} />;
+    if (!heads) return <OneConfig rows={rows} all={all} toggle={toggle} />;
     return (
         <>
             <table className="diff">
@@ -91,15 +91,17 @@ export function FieldTable({ heads, marks, rows }) {
                         The same in all: <Same rows={short.filter((r) => r.texts[0].length < 60)} />.{" "}
                     </span>
                 )}
-                <button className="link" onClick={() => setAll(!all)}>
-                    {all ? "Show only what differs" : "Show all"}
-                </button>
+                {toggle}
             </p>
         </>
     );
 }
 
-const OneConfig = ({ rows, all, setAll }) => (
+/** The fields of a JobDiff as rows. */
+export const changeRows = (fields, prefix = "") =>
+    fields.map(({ field, before = null, after = null }) => ({ name: prefix + field, texts: [before, after] }));
+
+const OneConfig = ({ rows, all, toggle }) => (
     <>
         <table className="diff one-config">
             <tbody>
@@ -115,12 +117,6 @@ const OneConfig = ({ rows, all, setAll }) => (
                     ))}
             </tbody>
         </table>
-        {rows.some((r) => r.isDetail) && (
-            <p className="pf">
-                <button className="link" onClick={() => setAll(!all)}>
-                    {all ? "Show less" : "Show all"}
-                </button>
-            </p>
-        )}
+        {rows.some((r) => r.isDetail) && <p className="pf">{toggle}</p>}
     </>
 );

@@ -1,6 +1,6 @@
 // A text with numbered lines, the file that it may come from, and what the scheduler says of it.
 import { useRef, useState } from "react";
-import { Icon } from "./icons.jsx";
+import { ErrorText, Hint } from "./fields";
 
 export function Editor({ value, onChange, rows = 7, label }) {
     const lines = value.split("\n").length;
@@ -45,11 +45,7 @@ export function OpenFile({ onText }) {
     };
     return (
         <>
-            {error && (
-                <span className="t-failed" role="alert">
-                    {error}
-                </span>
-            )}
+            <ErrorText error={error} />
             <input ref={input} type="file" accept=".json,.yaml,.yml" hidden onChange={onFile} />
             <button type="button" className="btn s" onClick={() => input.current.click()}>
                 Open a file
@@ -61,21 +57,19 @@ export function OpenFile({ onText }) {
 /** @param {{ warnings?: string[] }} props */
 export const Warnings = ({ warnings = [] }) =>
     warnings.map((warning) => (
-        <p className="hint t-waiting" key={warning}>
-            <Icon name="waiting" /> <span>{warning}</span>
-        </p>
+        <Hint icon="waiting" className="t-waiting" key={warning}>
+            {warning}
+        </Hint>
     ));
 
 export const Verdict = ({ plan, error }) => (
     <>
         {error ? (
-            <p className="hint t-failed" role="alert">
-                <Icon name="failed" /> <span>{error}</span>
-            </p>
+            <Hint icon="failed" className="t-failed" role="alert">
+                {error}
+            </Hint>
         ) : (
-            <p className="hint">
-                <Icon name={plan ? "done" : "waiting"} /> <span>{plan ? "The job file is valid." : "Checking…"}</span>
-            </p>
+            <Hint icon={plan ? "done" : "waiting"}>{plan ? "The job file is valid." : "Checking…"}</Hint>
         )}
         <Warnings warnings={plan?.warnings} />
     </>

@@ -1,8 +1,8 @@
 // A field that narrows a list while one types.
-export const Filter = ({ value, onChange, label }) => (
+export const Filter = ({ value, onChange, label, placeholder = label }) => (
     <input
         type="search"
-        placeholder={label}
+        placeholder={placeholder}
         aria-label={label}
         value={value}
         onChange={(e) => onChange(e.target.value)}

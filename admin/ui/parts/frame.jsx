@@ -1,11 +1,11 @@
 // What all pages have in common: the bar at the top, the heading, and where clicks lead.
 import { useEffect, useRef, useState } from "react";
-import { call } from "../lib/api.js";
 import { clock } from "../lib/format.js";
-import { jobUrl } from "../lib/jobs.js";
-import { useCluster, useEvents, useLive, useRead } from "../lib/live.js";
+import { jobUrl, roleUrl } from "../lib/jobs.js";
+import { useCluster, useLive } from "../lib/live.js";
 import { go } from "../lib/route.js";
 import { UPDATE_ACTIVE } from "../lib/states.js";
+import { useUpdates } from "../lib/updates";
 import { Icon, Logo } from "./icons.jsx";
 import { User } from "./login";
 
@@ -19,17 +19,11 @@ function Live() {
         const timer = setTimeout(() => setLate(!live), 1500); // a moment without the stream is no news
         return () => clearTimeout(timer);
     }, [live]);
-    if (live && hello && !hello.leader) {
+    const isLeaderless = live && hello && !hello.leader;
+    if (isLeaderless || (!live && isLate)) {
         return (
             <span className="live off" role="status">
-                <Icon name="waiting" /> There is no leader
-            </span>
-        );
-    }
-    if (!live && isLate) {
-        return (
-            <span className="live off" role="status">
-                <Icon name="waiting" /> Reconnecting, as of {clock(since)}
+                <Icon name="waiting" /> {isLeaderless ? "There is no leader" : `Reconnecting, as of ${clock(since)}`}
             </span>
         );
     }
@@ -83,18 +77,8 @@ const TABS = [
     ["statistics", "Metrics", "/graphview"],
 ];
 
-function useActiveUpdates() {
-    const updates = useRead(
-        () => call("getJobUpdateSummaries", { jobUpdateQuery: { updateStatuses: UPDATE_ACTIVE } }),
-        [],
-        5000,
-    );
-    useEvents({ kinds: ["update"] }, (events) => events.some((e) => e.status) && updates.reload());
-    return updates.data?.updateSummaries?.length ?? 0;
-}
-
 export function Top({ tab, cluster }) {
-    const updating = useActiveUpdates();
+    const updating = useUpdates({ updateStatuses: UPDATE_ACTIVE }, 5000).data?.length;
     return (
         <>
             <a className="skip" href="#main">
@@ -131,12 +115,8 @@ export function Crumbs({ role, job, isBelow }) {
     return (
         <nav className="crumb" aria-label="Breadcrumb">
             <a href="/scheduler">{cluster || "cluster"}</a>
-            {(role || job) && <a href={`/scheduler/${encodeURIComponent(role ?? job.role)}`}>{role ?? job.role}</a>}
-            {job && (
-                <a href={`/scheduler/${encodeURIComponent(job.role)}/${encodeURIComponent(job.environment)}`}>
-                    {job.environment}
-                </a>
-            )}
+            {(role || job) && <a href={roleUrl(role ?? job.role)}>{role ?? job.role}</a>}
+            {job && <a href={`${roleUrl(job.role)}/${encodeURIComponent(job.environment)}`}>{job.environment}</a>}
             {isBelow && <a href={jobUrl(job)}>{job.name}</a>}
         </nav>
     );
@@ -147,7 +127,10 @@ export function Crumbs({ role, job, isBelow }) {
  * @param {Record<string, import("react").ReactNode>} props
  */
 export function Head({ crumbs, title, tag, answer, children, short }) {
-    useTitle(short ?? title);
+    const tab = `${short ?? title} · ${useLive().hello?.cluster ?? "Aurora"}`;
+    useEffect(() => {
+        document.title = tab;
+    }, [tab]);
     return (
         <div className="head">
             {crumbs}
@@ -158,11 +141,4 @@ export function Head({ crumbs, title, tag, answer, children, short }) {
             {children}
         </div>
     );
-}
-
-export function useTitle(text) {
-    const { hello } = useLive();
-    useEffect(() => {
-        document.title = `${text} · ${hello?.cluster ?? "Aurora"}`;
-    }, [text, hello?.cluster]);
 }

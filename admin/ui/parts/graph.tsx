@@ -1,5 +1,5 @@
 // One curve with its title and scale, as a row of a <figure className="chart">.
-import { Curve, GridLines, roundUp, Scale } from "./chart.jsx";
+import { Curve, Plot, roundUp } from "./chart.jsx";
 
 const HEIGHT = 72;
 
@@ -25,12 +25,10 @@ export function Graph<Point extends { x: number }>({ title, points, value, class
                 {title}
                 {limit && <span className="dim">The dashed line is its limit.</span>}
             </div>
-            <Scale marks={[high, 0]} />
-            <svg className="plot" viewBox={`0 0 720 ${HEIGHT}`} preserveAspectRatio="none">
-                <GridLines height={HEIGHT} />
+            <Plot marks={[high, 0]} height={HEIGHT}>
                 {limit && <Curve height={HEIGHT} className="ln limit" points={scaled(limit)} />}
                 <Curve height={HEIGHT} className={className} points={scaled(value)} />
-            </svg>
+            </Plot>
         </>
     );
 }

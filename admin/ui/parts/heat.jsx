@@ -2,9 +2,10 @@
 import { useState } from "react";
 import { hasUnlimitedCpus } from "../lib/agents";
 import { count, percent } from "../lib/format.js";
+import { grouped } from "../lib/grouped";
 import { agentUrl } from "../lib/jobs.js";
 import { go } from "../lib/route.js";
-import { Choice, Panel } from "./basics.jsx";
+import { Choice, PaddedPanel } from "./basics.jsx";
 import { Icon } from "./icons.jsx";
 import { Squares } from "./squares.jsx";
 
@@ -18,8 +19,8 @@ const RESOURCES = [
 ];
 const WORDS = { cpus: "CPUs", ramMb: "memory", diskMb: "disk" };
 
-const share = (a, what) => (a.total?.[what] ? a.used[what] / a.total[what] : 0);
-export const level = (part) => Math.min(LEVELS - 1, Math.floor(part * LEVELS));
+export const share = (a, what) => (a.total?.[what] ? a.used[what] / a.total[what] : 0);
+const level = (part) => Math.min(LEVELS - 1, Math.floor(part * LEVELS));
 
 /** What matters more than how full it is: [class, icon, words], or null. */
 export function special(a) {
@@ -32,12 +33,7 @@ export function special(a) {
 
 /** By rack, if the agents say where they are: [[name, agents], ...]. */
 function groupsOf(agents) {
-    const groups = new Map();
-    for (const a of agents) {
-        const rack = a.attributes?.rack ?? "";
-        if (!groups.has(rack)) groups.set(rack, []);
-        groups.get(rack).push(a);
-    }
+    const groups = grouped(agents, (a) => a.attributes?.rack ?? "");
     if (groups.size === 1 || groups.size > MOST_GROUPS) return [["", agents]];
     return [...groups].sort(([a], [b]) => String(a).localeCompare(b, "en", { numeric: true }));
 }
@@ -62,14 +58,6 @@ const Cell = ({ a, what }) => {
 };
 
 const TOKENS = { "m-lost": "--lost", "m-drain": "--stopping", "m-off": "--line" };
-
-const Cells = ({ groups, what }) => (
-    <div className="heat">
-        {groups.map(([rack, agents]) => (
-            <Rack key={rack} rack={rack} agents={agents} what={what} />
-        ))}
-    </div>
-);
 
 const Rack = ({ rack, agents, what }) => (
     <>
@@ -98,45 +86,47 @@ export function Heat({ agents }) {
     for (const s of agents.map(special).filter(Boolean)) specials.set(s[2], [s, (specials.get(s[2])?.[1] ?? 0) + 1]);
     const title = `${count(agents.length, "agent")}${known.length ? `, ${percent(sum("used"), sum("total"))} of ${WORDS[what]} reserved` : ""}`;
     return (
-        <Panel
+        <PaddedPanel
             title={title}
             id="agents"
             right={<Choice label="Resource" value={what} onChange={setWhat} options={RESOURCES} />}
         >
-            <div className="pb">
-                {agents.length > MOST_CELLS ? (
-                    <Squares
-                        items={agents}
-                        colourOf={(a) => TOKENS[special(a)?.[0]] ?? `--heat-${level(share(a, what))}`}
-                        describe={(a) => describe(a, what)}
-                        onOpen={(a) => go(agentUrl(a.host))}
-                        label={`${title}. The page of agents has them as a table.`}
-                        hint="Press one to open it"
-                    />
-                ) : (
-                    <Cells groups={groupsOf(agents)} what={what} />
-                )}
-                <div className="legend">
-                    <span>
-                        {WORDS[what][0].toUpperCase() + WORDS[what].slice(1)} reserved: free{" "}
-                        <span className="ramp">
-                            {Array.from({ length: LEVELS }, (_, i) => (
-                                <i key={i} className={`h ${i ? "h" + i : ""}`} />
-                            ))}
-                        </span>{" "}
-                        full
-                    </span>
-                    {[...specials.values()].map(([[name, icon, words], n]) => (
-                        <span key={words}>
-                            <i className={`h ${name}`}>
-                                <Icon name={icon} />
-                            </i>{" "}
-                            {words} {n}
-                        </span>
+            {agents.length > MOST_CELLS ? (
+                <Squares
+                    items={agents}
+                    colourOf={(a) => TOKENS[special(a)?.[0]] ?? `--heat-${level(share(a, what))}`}
+                    describe={(a) => describe(a, what)}
+                    onOpen={(a) => go(agentUrl(a.host))}
+                    label={`${title}. The page of agents has them as a table.`}
+                    hint="Press one to open it"
+                />
+            ) : (
+                <div className="heat">
+                    {groupsOf(agents).map(([rack, own]) => (
+                        <Rack key={rack} rack={rack} agents={own} what={what} />
                     ))}
-                    <a href="/scheduler?view=agents">All as a table</a>
                 </div>
+            )}
+            <div className="legend">
+                <span>
+                    {WORDS[what][0].toUpperCase() + WORDS[what].slice(1)} reserved: free{" "}
+                    <span className="ramp">
+                        {Array.from({ length: LEVELS }, (_, i) => (
+                            <i key={i} className={`h ${i ? "h" + i : ""}`} />
+                        ))}
+                    </span>{" "}
+                    full
+                </span>
+                {[...specials.values()].map(([[name, icon, words], n]) => (
+                    <span key={words}>
+                        <i className={`h ${name}`}>
+                            <Icon name={icon} />
+                        </i>{" "}
+                        {words} {n}
+                    </span>
+                ))}
+                <a href="/scheduler?view=agents">All as a table</a>
             </div>
-        </Panel>
+        </PaddedPanel>
     );
 }

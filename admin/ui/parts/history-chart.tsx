@@ -3,7 +3,7 @@ import type { KeyboardEvent, MouseEvent } from "react";
 import { MARKS, type History, type Period, type Row } from "../lib/history";
 import { TimeAxis } from "./chart.jsx";
 import { Graph } from "./graph";
-import { Icon } from "./icons.jsx";
+import { IconWords } from "./icons.jsx";
 
 /** A finger is wider than a step, so a click goes to a mark within this distance. */
 const SNAP_PIXELS = 8;
@@ -41,11 +41,7 @@ function Marks({ points }: { points: Point[] }) {
     return (
         <>
             <div className="cap">
-                {kinds.map(([icon, name]) => (
-                    <span key={name}>
-                        <Icon name={icon} /> {name}
-                    </span>
-                ))}
+                <IconWords entries={kinds} />
             </div>
             <svg className="marks" height={kinds.length * LANE_PIXELS}>
                 {kinds.map(([icon, name, text], lane) =>

@@ -52,6 +52,14 @@ export const Icon = ({ name, label = "" }) => (
     </>
 );
 
+/** The legend of a chart. entries: [[icon, its meaning], ...] */
+export const IconWords = ({ entries }) =>
+    entries.map(([icon, meaning = icon]) => (
+        <span key={meaning}>
+            <Icon name={icon} /> {meaning}
+        </span>
+    ));
+
 export const Logo = () => (
     <svg viewBox="0 0 20 20" aria-hidden="true">
         <path d="M2 18 6 7h3L5 18zM7.500 18 13.500 2h3l-6 16zM13 18l3-8h3l-3 8z" />

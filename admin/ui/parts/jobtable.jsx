@@ -2,11 +2,11 @@
 import { useMemo, useState } from "react";
 import { resourcesOf } from "../lib/config.js";
 import { count, duration, megabytes, moment, number } from "../lib/format.js";
-import { isProduction, jobName, jobUrl } from "../lib/jobs.js";
+import { isProduction, jobName, jobUrl, roleUrl } from "../lib/jobs.js";
 import { useNow } from "../lib/live.js";
 import { updateEnded, updateIcon, updateWord } from "../lib/states.js";
 import { plainMessage } from "../lib/messages";
-import { Bar, Choice, Name, Panel } from "./basics.jsx";
+import { Bar, Choice, Name, Panel, Table } from "./basics.jsx";
 import { Filter, matches } from "./filter.jsx";
 import { Icon } from "./icons.jsx";
 
@@ -123,7 +123,7 @@ const Row = ({ j, now, hasRole }) => {
             </td>
             {hasRole && (
                 <td className="opt">
-                    <Name text={role} href={`/scheduler/${encodeURIComponent(role)}`} />
+                    <Name text={role} href={roleUrl(role)} />
                 </td>
             )}
             <td className="opt dim">
@@ -152,6 +152,12 @@ const KINDS = [
     ["cron", "Cron"],
     ["batch", "Batch"],
 ];
+
+export function attentionText(jobs) {
+    const bad = jobs.filter((j) => j.needsAttention).length;
+    if (!bad) return "No job needs attention";
+    return `${number(bad)} of ${count(jobs.length, "job")} ${bad === 1 ? "needs" : "need"} attention`;
+}
 
 /** Services that are down come first, and among them those of production. */
 const urgency = (j) => (j.attention?.isDown ? 1 + isProduction(j.s.job.key) : 0);
@@ -192,28 +198,25 @@ export function JobTable({ jobs, hasRole, first = "" }) {
                 </>
             }
         >
-            <table className="jobs">
-                <thead>
-                    <tr>
-                        <th className="w40">
-                            <span className="sr">State</span>
-                        </th>
-                        <th className="w280">Job</th>
-                        {hasRole && <th className="w120 opt">Role</th>}
-                        <th className="w100 opt">Environment</th>
-                        <th className="w80 opt">Kind</th>
-                        <th className="w240">Instances</th>
-                        <th>Note</th>
-                        <th className="num w80 opt mid">CPUs reserved</th>
-                        <th className="num w100 opt mid">Memory reserved</th>
-                    </tr>
-                </thead>
-                <tbody>
-                    {found.slice(0, MOST_ROWS).map((j) => (
-                        <Row key={j.key} j={j} now={now} hasRole={hasRole} />
-                    ))}
-                </tbody>
-            </table>
+            <Table
+                className="jobs"
+                unseen="State"
+                columns={{
+                    State: "w40",
+                    Job: "w280",
+                    Role: !!hasRole && "w120 opt",
+                    Environment: "w100 opt",
+                    Kind: "w80 opt",
+                    Instances: "w240",
+                    Note: "",
+                    "CPUs reserved": "num w80 opt mid",
+                    "Memory reserved": "num w100 opt mid",
+                }}
+            >
+                {found.slice(0, MOST_ROWS).map((j) => (
+                    <Row key={j.key} j={j} now={now} hasRole={hasRole} />
+                ))}
+            </Table>
             {!found.length && <p className="pf dim">No job matches.</p>}
             {found.length > MOST_ROWS && (
                 <p className="pf dim">

@@ -1,48 +1,33 @@
 // The form to log in: as a dialog, which leaves the page and its input alone, and for a page of its own.
 import { useState, type FormEvent, type ReactNode } from "react";
+import { useAttempt } from "../lib/attempt";
 import { logIn } from "../lib/login";
 import { Dialog } from "./dialog.jsx";
-import { Icon } from "./icons.jsx";
+import { Field, Refusal } from "./fields";
 
 export function LoginForm({ onClose }: { onClose?: () => void }) {
-    const [state, setState] = useState<{ isBusy?: boolean; error?: string }>({});
-    const onSubmit = async (e: FormEvent<HTMLFormElement>) => {
+    const { isBusy, error, attempt } = useAttempt();
+    const onSubmit = (e: FormEvent<HTMLFormElement>) => {
         e.preventDefault();
         const fields = new FormData(e.currentTarget);
-        setState({ isBusy: true });
-        try {
-            await logIn(String(fields.get("username")).trim(), String(fields.get("password")));
-            setState({});
-            onClose?.();
-        } catch (error) {
-            setState({ error: (error as Error).message });
-        }
+        attempt(() => logIn(String(fields.get("username")).trim(), String(fields.get("password"))).then(onClose));
     };
     return (
         <form className="login" method="post" onSubmit={onSubmit}>
-            <label>
-                User name
-                <input
-                    name="username"
-                    autoComplete="username"
-                    autoCapitalize="none"
-                    spellCheck="false"
-                    autoFocus={!onClose}
-                    data-first
-                />
-                <span className="small">Leave it empty for a token.</span>
-            </label>
-            <label>
-                Password or token
-                <input name="password" type="password" autoComplete="current-password" required />
-            </label>
-            {state.error && (
-                <p className="refused" role="alert">
-                    <Icon name="failed" /> {state.error}
-                </p>
-            )}
+            <Field
+                label="User name"
+                hint="Leave it empty for a token."
+                name="username"
+                autoComplete="username"
+                autoCapitalize="none"
+                spellCheck="false"
+                autoFocus={!onClose}
+                data-first
+            />
+            <Field label="Password or token" name="password" type="password" autoComplete="current-password" required />
+            <Refusal error={error} />
             <div className="acts">
-                <button className="btn go" disabled={state.isBusy}>
+                <button className="btn go" disabled={isBusy}>
                     Log in
                 </button>
                 {onClose && (

@@ -1,14 +1,20 @@
 // The user's name at the top, why a login has stopped working, and what only some users are offered.
-import { useEffect, type ReactNode } from "react";
+import { useEffect, type ComponentProps, type ReactNode } from "react";
 import { savedAuthorization } from "../lib/credentials";
 import { fullTime } from "../lib/format.js";
 import { readAllAgain, useLive } from "../lib/live.js";
 import { DEPLOY_SOME_JOB, logOut, mustLogIn, SHARED_MS, useLogin, useMay, type Need, type Scope } from "../lib/login";
-import { Note, Panel } from "./basics.jsx";
+import { Notice } from "./basics.jsx";
 import { LoginButton } from "./login-form";
 
 export function IfAllowed({ method, scope, children }: { method: Need; scope?: Scope; children: ReactNode }) {
     return useMay(scope)(method) && children;
+}
+
+type ButtonProps = ComponentProps<"button"> & { method: Need; scope?: Scope };
+
+export function AllowedButton({ method, scope, className = "btn", ...button }: ButtonProps) {
+    return useMay(scope)(method) && <button className={className} {...button} />;
 }
 
 export const SubmitButton = () => (
@@ -64,10 +70,8 @@ export function LoginTrouble() {
 
     if (!rejection) return null;
     return (
-        <Panel className="red banner">
-            <Note icon="failed" title={rejection.message}>
-                <LoginButton>Log in again</LoginButton>
-            </Note>
-        </Panel>
+        <Notice className="red banner" icon="failed" title={rejection.message}>
+            <LoginButton>Log in again</LoginButton>
+        </Notice>
     );
 }

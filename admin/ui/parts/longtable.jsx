@@ -1,10 +1,18 @@
 // A table of any length, of which only the rows in sight exist.
 import { useEffect, useRef, useState } from "react";
+import { Heads } from "./basics.jsx";
 
 const ROW_PX = 33;
 const SPARE = 12; // rows above and below what is in sight
 
-export function LongTable({ head, rows, render, label }) {
+const Space = ({ rows }) =>
+    rows > 0 && (
+        <tr className="space" aria-hidden="true">
+            <td style={{ height: rows * ROW_PX }} />
+        </tr>
+    );
+
+export function LongTable({ columns, unseen, rows, render, label }) {
     const body = useRef();
     const [range, setRange] = useState([0, 60]);
     useEffect(() => {
@@ -24,22 +32,13 @@ export function LongTable({ head, rows, render, label }) {
     }, [rows.length]);
     const first = Math.min(range[0], Math.max(0, rows.length - 1));
     const shown = rows.slice(first, range[1]);
-    const below = Math.max(0, rows.length - first - shown.length);
     return (
         <table className="long" aria-label={label} aria-rowcount={rows.length + 1}>
-            <thead>{head}</thead>
+            <Heads columns={columns} unseen={unseen} />
             <tbody ref={body}>
-                {first > 0 && (
-                    <tr className="space" aria-hidden="true">
-                        <td style={{ height: first * ROW_PX }} />
-                    </tr>
-                )}
+                <Space rows={first} />
                 {shown.map((row, i) => render(row, first + i))}
-                {below > 0 && (
-                    <tr className="space" aria-hidden="true">
-                        <td style={{ height: below * ROW_PX }} />
-                    </tr>
-                )}
+                <Space rows={rows.length - first - shown.length} />
             </tbody>
         </table>
     );

@@ -140,7 +140,6 @@ export function Drawer({ task, sidecars, first, onClose }) {
     const { files, own, sidecar, controls } = useFile(task, sidecars, first);
     const output = useOutput(task.id, files, { own, sidecar });
     const isOver = ENDED.has(task.status);
-    const closeButton = useRef();
     useEffect(() => {
         const before = document.activeElement;
         document.body.classList.add("has-drawer");
@@ -175,7 +174,7 @@ export function Drawer({ task, sidecars, first, onClose }) {
                             Download {file.split("/").pop()}
                         </FileLink>
                     ))}
-                    <button className="btn s" onClick={onClose} ref={closeButton}>
+                    <button className="btn s" onClick={onClose}>
                         Close <span className="dim opt">Esc</span>
                     </button>
                 </div>

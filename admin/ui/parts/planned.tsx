@@ -1,5 +1,6 @@
 // A plan of the scheduler as a list, and the dialog that shows one.
 import type { ReactNode } from "react";
+import type { JobKey } from "../lib/deploy";
 import { count } from "../lib/format.js";
 import { hasStep, type CallPlan, type Planned } from "../lib/plan";
 import { Confirm } from "./dialog.jsx";
@@ -25,6 +26,11 @@ export function planRows({ steps, omitted }: CallPlan): Row[] {
         .map(({ kind, text }): Row => [ICONS[kind], kind === "KEEP" || kind === "WAIT" ? text : <b key="what">{text}</b>]);
     if (omitted) rows.push(["waiting", `Not shown: ${count(omitted, "further step")}.`]);
     return rows;
+}
+
+export interface JobDialogProps {
+    job: JobKey;
+    cluster: string;
 }
 
 interface Props {

@@ -1,6 +1,7 @@
 // The dialog that restarts instances, concurrently or batch by batch, and the progress of the latter.
 import { useState } from "react";
 import { call } from "../lib/api.js";
+import { useAttempt } from "../lib/attempt";
 import { jobArgument } from "../lib/commands";
 import type { JobKey } from "../lib/deploy";
 import { count } from "../lib/format.js";
@@ -10,59 +11,49 @@ import { plainMessage } from "../lib/messages";
 import { usePlan } from "../lib/plan";
 import type { JobStatus } from "../lib/status";
 import { Numbers, subject, useNumbers } from "./actions.jsx";
-import { Note, Panel } from "./basics.jsx";
+import { Notice } from "./basics.jsx";
 import { useEvenIfBlocked } from "./blocked";
-import { IfAllowed } from "./login";
-import { ConfirmPlan } from "./planned";
+import { Field } from "./fields";
+import { AllowedButton } from "./login";
+import { ConfirmPlan, type JobDialogProps } from "./planned";
 
-interface Props {
-    job: JobKey;
-    cluster: string;
+interface Props extends JobDialogProps {
     all: number[];
     /** Preselected instances. They are failing, so by default they restart concurrently. */
     first?: number[];
     isPartial: boolean;
     isService?: boolean;
     watchMs?: number;
-    onClose: (done: boolean) => void;
 }
 
 const wholeNumber = (text: string) => (/^\d{1,6}$/.test(text.trim()) ? Number(text) : NaN);
 
 /** The rolling restart that is running, or that has lately ended early. */
 export function RestartProgress({ job, status, onDone }: { job: JobKey; status?: JobStatus; onDone: () => void }) {
-    const [error, setError] = useState("");
+    const { error, attempt } = useAttempt();
     const restart = status?.restarts?.[0];
     if (!restart || !status.restartSummary) return null;
 
     const isRunning = restart.state === "RUNNING";
-    const abort = () => {
-        setError("");
-        call("abortJobRestart", { job: jobKey(job), restartId: restart.id }).then(onDone, (e: Error) =>
-            setError(e.message),
-        );
-    };
+    const args = { job: jobKey(job), restartId: restart.id };
+    const abort = () => attempt(() => call("abortJobRestart", args).then(onDone));
     return (
-        <Panel>
-            <Note
-                icon={isRunning ? "starting" : "failed"}
-                title={isRunning ? "A rolling restart is running" : "The rolling restart has ended early"}
-            >
-                {plainMessage(status.restartSummary)}{" "}
-                {isRunning && (
-                    <IfAllowed method="abortJobRestart" scope={job}>
-                        <button className="btn" onClick={abort}>
-                            Restart no more
-                        </button>
-                    </IfAllowed>
-                )}{" "}
-                {isRunning && error && <b role="alert">{error}</b>}
-            </Note>
-        </Panel>
+        <Notice
+            icon={isRunning ? "starting" : "failed"}
+            title={isRunning ? "A rolling restart is running" : "The rolling restart has ended early"}
+        >
+            {plainMessage(status.restartSummary)}{" "}
+            {isRunning && (
+                <AllowedButton method="abortJobRestart" scope={job} onClick={abort}>
+                    Restart no more
+                </AllowedButton>
+            )}{" "}
+            {isRunning && error && <b role="alert">{error}</b>}
+        </Notice>
     );
 }
 
-export function Restart({ job, cluster, all, first, isPartial, isService, watchMs = 30000, onClose }: Props) {
+export function Restart({ job, cluster, all, first, isPartial, isService, watchMs = 30000 }: Props) {
     const { text, setText, chosen, isAll, problem: numbersProblem } = useNumbers(all, isPartial, first);
     const [batchText, setBatchText] = useState(String(first?.length ?? (isService ? 1 : all.length)));
     const [watchText, setWatchText] = useState(String(Math.ceil(watchMs / 1000)));
@@ -103,31 +94,26 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
             keep={chosen.length === 1 ? "Leave it running" : "Leave them running"}
             action={`Restart ${count(chosen.length, "instance")}`}
             isDanger={false}
-            onClose={onClose}
         >
             {all.length > 1 && (
                 <>
-                    <Numbers value={text} onChange={setText} hint="For example 17, 44, 80–85" />
+                    <Numbers value={text} onText={setText} hint="For example 17, 44, 80–85" />
                     <div className="pair">
-                        <label>
-                            At a time
-                            <input
-                                name="batch"
-                                inputMode="numeric"
-                                value={batchText}
-                                onChange={(e) => setBatchText(e.target.value)}
-                            />
-                        </label>
-                        <label>
-                            Seconds to watch each
-                            <input
-                                name="watch"
-                                inputMode="numeric"
-                                disabled={!isRolling}
-                                value={watchText}
-                                onChange={(e) => setWatchText(e.target.value)}
-                            />
-                        </label>
+                        <Field
+                            label="At a time"
+                            name="batch"
+                            inputMode="numeric"
+                            value={batchText}
+                            onText={setBatchText}
+                        />
+                        <Field
+                            label="Seconds to watch each"
+                            name="watch"
+                            inputMode="numeric"
+                            disabled={!isRolling}
+                            value={watchText}
+                            onText={setWatchText}
+                        />
                     </div>
                 </>
             )}

@@ -1,24 +1,20 @@
 // Thousands of things as small squares on one canvas.
-import { useEffect, useRef, useState } from "react";
+import { useEffect, useRef, useState, useSyncExternalStore } from "react";
 
 const STEP = 10;
 const GAP = 2;
 
-function useTheme() {
-    const [dark, setDark] = useState(() => matchMedia("(prefers-color-scheme: dark)").matches);
-    useEffect(() => {
-        const query = matchMedia("(prefers-color-scheme: dark)");
-        const onChange = () => setDark(query.matches);
-        query.addEventListener("change", onChange);
-        return () => query.removeEventListener("change", onChange);
-    }, []);
-    return dark;
+const DARK = matchMedia("(prefers-color-scheme: dark)");
+
+function watchTheme(onChange) {
+    DARK.addEventListener("change", onChange);
+    return () => DARK.removeEventListener("change", onChange);
 }
 
 /** colourOf(item) names a token. describe(item) is shown for the square under the pointer. */
 export function Squares({ items, row = 100, colourOf, describe, onOpen, label, hint }) {
     const canvas = useRef();
-    const dark = useTheme();
+    const dark = useSyncExternalStore(watchTheme, () => DARK.matches);
     const [under, setUnder] = useState(null);
     const rows = Math.ceil(items.length / row);
     useEffect(() => {
