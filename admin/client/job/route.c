@@ -1,5 +1,4 @@
 /* aurora route list */
-#include "admin/client/job/route_certificates.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
@@ -26,6 +25,34 @@ static const char *access_of(const struct api_route_status *r)
     return r->needs_password ? "password" : "public";
 }
 
+/* "until 2027-03-31", "pending", "failing". */
+static const char *certificate_cell(const struct api_route_status *route)
+{
+    const struct api_certificate_status *c = route->certificate;
+    if (!c) return "-";
+    if (!c->has_expires_ms) return c->error.p ? "failing" : "pending";
+
+    const char *remark = "";
+    if (c->source == API_CERTIFICATE_SOURCE_OWN_CA) remark = ", own CA";
+    if (c->error.p) remark = ", failing";
+    return arena_strf(&client.arena, "until %.10s%s", time_text(c->expires_ms), remark).p;
+}
+
+/* Prints each host's last error, which is too long for a cell. */
+static void warn_of_certificates(const struct api_routes_result *all)
+{
+    struct str last_host = { 0 };
+    for (const struct api_route_status *r = all->routes; r < all->routes + all->n_routes; r++) {
+        const struct api_certificate_status *c = r->certificate;
+        if (!c || !c->error.p || str_eq(r->route->host, last_host)) continue;
+        last_host = r->route->host;
+
+        const char *next = "";
+        if (c->has_next_order_ms) next = arena_strf(&client.arena, " Next attempt: %s.", time_text(c->next_order_ms)).p;
+        warn("%s: %s%s", one_line(last_host), one_line(c->error), next);
+    }
+}
+
 static void print_routes(const struct api_routes_result *all)
 {
     struct table_out table = { 0 };
@@ -36,10 +63,10 @@ static void print_routes(const struct api_routes_result *all)
         struct api_traffic_figures f = r->traffic ? *r->traffic : (struct api_traffic_figures){ 0 };
         table_row(&table, host, key_text(r->job), available, count_text(r->traffic, f.requests),
                   count_text(r->traffic, f.errors), figure_text(f.has_response_ms, f.response_ms, 0, " ms"),
-                  access_of(r), route_certificate_cell(r), note_of(r), NULL);
+                  access_of(r), certificate_cell(r), note_of(r), NULL);
     }
     table_print(&table);
-    route_certificates_warn(all);
+    warn_of_certificates(all);
 }
 
 static void print_edges(const struct api_routes_result *all)

@@ -1,5 +1,4 @@
-/* aurora route ca, aurora route renew, and the certificates in `route list`. */
-#include "admin/client/job/route_certificates.h"
+/* aurora route ca and renew */
 
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
@@ -11,34 +10,6 @@ static struct {
     const char *cluster, *host;
     struct job_key key;
 } o = { .cluster = DEFAULT_CLUSTER };
-
-/* ---------------- route list ---------------- */
-
-const char *route_certificate_cell(const struct api_route_status *route)
-{
-    const struct api_certificate_status *c = route->certificate;
-    if (!c) return "-";
-    if (!c->has_expires_ms) return c->error.p ? "failing" : "pending";
-
-    const char *remark = "";
-    if (c->source == API_CERTIFICATE_SOURCE_OWN_CA) remark = ", own CA";
-    if (c->error.p) remark = ", failing";
-    return arena_strf(&client.arena, "until %.10s%s", time_text(c->expires_ms), remark).p;
-}
-
-void route_certificates_warn(const struct api_routes_result *all)
-{
-    struct str last_host = { 0 };
-    for (const struct api_route_status *r = all->routes; r < all->routes + all->n_routes; r++) {
-        const struct api_certificate_status *c = r->certificate;
-        if (!c || !c->error.p || str_eq(r->route->host, last_host)) continue;
-        last_host = r->route->host;
-
-        const char *next = "";
-        if (c->has_next_order_ms) next = arena_strf(&client.arena, " Next attempt: %s.", time_text(c->next_order_ms)).p;
-        warn("%s: %s%s", one_line(last_host), one_line(c->error), next);
-    }
-}
 
 /* ---------------- route ca ---------------- */
 

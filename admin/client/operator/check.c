@@ -5,7 +5,6 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/passwords.h"
 #include "admin/client/lib/timeout.h"
-#include "admin/client/operator/check_rollback.h"
 #include "admin/client/verbs.h"
 
 #include <math.h>

@@ -106,4 +106,9 @@ void check_print(const struct check *c);
 /* Prints only one of the two sentences, and the findings. */
 void check_print_answer(const struct check *c, const char *yes, const char *no);
 
+extern const struct option rollback_options[];
+bool rollback_is_asked(void);
+/* Adds the findings of --rollback-to, and prints them. */
+void check_rollback(struct check *c);
+
 #endif

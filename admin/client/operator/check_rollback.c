@@ -1,9 +1,10 @@
-#include "admin/client/operator/check_rollback.h"
-
+/* aurora_admin check --rollback-to: what the cluster would lose under the previous release or Java Aurora, and which
+ * jobs would no longer start. */
 #include "admin/client/job/job_reports.h"
 #include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
+#include "admin/client/operator/check.h"
 #include "admin/client/update/updates.h"
 #include "core/base/group_features.h"
 #include "core/launch/plan.h"
