@@ -56,6 +56,11 @@ export const verdictsOf = (status) =>
 /** `verdict` may be missing, or a moment older than the task. */
 export const isUnhealthy = (task, verdict) => task.status === "RUNNING" && verdict?.healthy === false;
 
+export const portsText = (ports = {}) =>
+    Object.entries(ports)
+        .map(([name, port]) => `${name} ${port}`)
+        .join(", ");
+
 /** Whether the task ended by a failure: lost ones count. */
 export const hasFailed = (task) => task.status === "FAILED" || task.status === "LOST";
 

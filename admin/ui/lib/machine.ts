@@ -1,8 +1,7 @@
 // What one server really uses, and what uses it. The types follow /api/v1/machine.
-import { useEffect, useState } from "react";
 import type { JobKey } from "./deploy";
 import { jobName, jobUrl } from "./jobs.js";
-import { measure, withCpus } from "./usage";
+import { useMeasured, withCpus } from "./usage";
 
 interface Task {
     task: string;
@@ -49,21 +48,12 @@ export interface VolumeUse {
     usedBytes?: number;
 }
 
-/** `error` is that of the last attempt. */
-export function useMachine() {
-    const [state, setState] = useState<{ machine?: Machine; error?: string }>({});
-    useEffect(() => {
-        let last: Machine | undefined;
-        const onSample = (now: Machine) => {
-            const before = new Map(last?.tasks.map((task) => [task.task, task]));
-            const tasks = now.tasks.map((task) => withCpus<Task>({ ...task, at: now.at }, before.get(task.task)));
-            last = { ...withCpus(now, last), tasks };
-            setState({ machine: last });
-        };
-        return measure("/api/v1/machine", onSample, (error) => setState((old) => ({ ...old, error })));
-    }, []);
-    return state;
-}
+export const useMachine = () =>
+    useMeasured("/api/v1/machine", (now: Machine, last?: Machine): Machine => {
+        const before = new Map(last?.tasks.map((task) => [task.task, task]));
+        const tasks = now.tasks.map((task) => withCpus<Task>({ ...task, at: now.at }, before.get(task.task)));
+        return { ...withCpus(now, last), tasks };
+    });
 
 export const sumOf = (amounts: number[]) => amounts.reduce((sum, amount) => sum + amount, 0);
 

@@ -26,18 +26,10 @@ export const family = (status) => FAMILY[status] ?? "waiting";
 /** "PENDING" is "Pending". */
 export const word = (status) => status[0] + status.slice(1).toLowerCase();
 
-export const FAMILY_WORD = {
-    running: "running",
-    starting: "starting",
-    waiting: "waiting",
-    stopping: "stopping",
-    failed: "failing",
-    lost: "lost",
-    done: "finished",
-    killed: "killed",
-};
 /** Trouble first. */
 export const FAMILIES = ["failed", "lost", "waiting", "stopping", "starting", "running", "done", "killed"];
+
+export const FAMILY_WORD = { ...Object.fromEntries(FAMILIES.map((f) => [f, f])), failed: "failing", done: "finished" };
 
 const UPDATE = {
     ROLLING_FORWARD: ["starting", "in progress"],
@@ -52,7 +44,7 @@ const UPDATE = {
     FAILED: ["failed", "failed"],
     ERROR: ["failed", "stopped by an error"],
 };
-const UPDATE_ENDED = new Set(["ROLLED_FORWARD", "ROLLED_BACK", "ABORTED", "FAILED", "ERROR"]);
+export const UPDATE_ENDED = new Set(["ROLLED_FORWARD", "ROLLED_BACK", "ABORTED", "FAILED", "ERROR"]);
 
 export const updateIcon = (status) => UPDATE[status]?.[0] ?? "waiting";
 export const updateWord = (status) => UPDATE[status]?.[1] ?? status;

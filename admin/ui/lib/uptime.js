@@ -2,9 +2,6 @@
 export const DAY_MS = 86400000;
 const KEPT = 100; // The scheduler forgets older ended tasks of a job (-history_max_per_job_threshold).
 
-/** [status, begin, end] of each state that the task was in; the last one goes on until now. */
-const spans = ({ events }, now) => events.map((e, i) => [e.status, e.timestamp, events[i + 1]?.timestamp ?? now]);
-
 const median = (numbers) => numbers.sort((a, b) => a - b)[numbers.length >> 1];
 
 /**
@@ -24,7 +21,10 @@ export function lately(instances, ended, origins, now = Date.now()) {
         first.set(t.instance, Math.min(first.get(t.instance) ?? now, t.events[0].timestamp));
         for (const { startMs, endMs = now } of origins.get(t.id).available ?? [])
             up += Math.max(0, endMs - Math.max(startMs, since));
-        for (const [status, begin, end] of spans(t, now)) if (status === "PENDING" && end > since) waits.push(end - begin);
+        for (const [i, { status, timestamp }] of t.events.entries()) {
+            const end = t.events[i + 1]?.timestamp ?? now;
+            if (status === "PENDING" && end > since) waits.push(end - timestamp);
+        }
     }
     const begins = [...first.values()].map((at) => Math.max(at, since));
     const whole = begins.reduce((sum, at) => sum + now - at, 0);

@@ -1,6 +1,6 @@
 // What the instances of a job use, as their agents measure it.
 import { useEffect, useState } from "react";
-import { ApiError, get } from "./api.js";
+import { get } from "./api.js";
 import { repeat } from "./repeat";
 
 const PAUSE_MS = 5000;
@@ -48,7 +48,6 @@ export interface InstanceUsage extends Measurement {
 export interface UsagePage {
     instances: InstanceUsage[];
     next?: number;
-    error?: string;
 }
 
 export function withCpus<Usage extends Measurement>(now: Usage, before?: Usage): Usage {
@@ -57,35 +56,33 @@ export function withCpus<Usage extends Measurement>(now: Usage, before?: Usage):
     return { ...now, cpus: Math.max(0, (1000 * (now.cpuSecs - before.cpuSecs)) / (now.at - before.at)) };
 }
 
-/** Reads the path again and again while the tab is visible, also after an error. Returns a function that ends this. */
-export function measure<Result>(path: string, onResult: (result: Result) => void, onError: (message: string) => void) {
-    let rounds = 0;
-    return repeat(async (signal) => {
-        try {
-            const result = document.hidden ? null : await get(path);
-            if (result && !signal.aborted) onResult(result);
-        } catch (error) {
-            if (!signal.aborted) onError((error as ApiError).message);
-        }
-        return rounds++ ? PAUSE_MS : FIRST_PAUSE_MS;
-    });
+/**
+ * Reads the path again and again while the tab is visible, also after an error, and lets add() work each result into
+ * the value. `error` is that of the last attempt.
+ */
+export function useMeasured<Result, Value>(path: string, add: (now: Result, old?: Value) => Value) {
+    const [state, setState] = useState<{ value?: Value; error?: string }>({});
+    useEffect(() => {
+        let rounds = 0;
+        return repeat(async (signal) => {
+            try {
+                const now = document.hidden ? null : await get(path);
+                if (now && !signal.aborted) setState((old) => ({ value: add(now, old.value) }));
+            } catch (error) {
+                if (!signal.aborted) setState((old) => ({ ...old, error: (error as Error).message }));
+            }
+            return rounds++ ? PAUSE_MS : FIRST_PAUSE_MS;
+        });
+    }, [path]);
+    return state;
 }
 
-/** One page of instances, from the number `from`. Null before the first measurement. */
-export function useJobUsage(job: string, from: number): UsagePage | null {
-    const [page, setPage] = useState<UsagePage | null>(null);
-    useEffect(() => {
-        let last = new Map<string, InstanceUsage>();
-        const onPage = (now: UsagePage) => {
-            const instances = now.instances.map((usage) => withCpus(usage, last.get(usage.task)));
-            last = new Map(instances.map((usage) => [usage.task, usage]));
-            setPage({ ...now, instances });
-        };
-        const onError = (error: string) => setPage((old) => ({ instances: [], ...old, error }));
-        return measure(`/api/v1/jobusage?job=${encodeURIComponent(job)}&from=${from}`, onPage, onError);
-    }, [job, from]);
-    return page;
-}
+/** One page of instances, from the number `from`. */
+export const useJobUsage = (job: string, from: number) =>
+    useMeasured(`/api/v1/jobusage?job=${encodeURIComponent(job)}&from=${from}`, (now: UsagePage, old?: UsagePage) => {
+        const last = new Map(old?.instances.map((usage) => [usage.task, usage]));
+        return { ...now, instances: now.instances.map((usage) => withCpus(usage, last.get(usage.task))) };
+    });
 
 /** Appends a sample, and drops the old ones. A sample without figures marks a time that was not measured. */
 export function addSample(samples: TaskUsage[], now: TaskUsage): TaskUsage[] {
@@ -95,13 +92,8 @@ export function addSample(samples: TaskUsage[], now: TaskUsage): TaskUsage[] {
     return [...kept, withCpus(now, last)];
 }
 
-/** The samples since the page was opened, oldest first. `error` is that of the last attempt. */
-export function useTaskUsage(taskId: string) {
-    const [state, setState] = useState<{ samples: TaskUsage[]; error?: string }>({ samples: [] });
-    useEffect(() => {
-        const onSample = (now: TaskUsage) => setState((old) => ({ samples: addSample(old.samples, now) }));
-        const onError = (error: string) => setState((old) => ({ ...old, error }));
-        return measure(`/api/v1/usage?task=${encodeURIComponent(taskId)}`, onSample, onError);
-    }, [taskId]);
-    return state;
-}
+/** The samples since the page was opened, oldest first. */
+export const useTaskUsage = (taskId: string) =>
+    useMeasured(`/api/v1/usage?task=${encodeURIComponent(taskId)}`, (now: TaskUsage, old: TaskUsage[] = []) =>
+        addSample(old, now),
+    );

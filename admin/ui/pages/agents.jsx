@@ -10,7 +10,7 @@ import { shellWord } from "../lib/commands";
 import { hasStep, usePlan } from "../lib/plan";
 import { useClusterStatus } from "../lib/status";
 import { useDialog } from "../parts/actions.jsx";
-import { Bar, FactsPanel, Name, Notice, Panel, ReadError } from "../parts/basics.jsx";
+import { Bar, FactsPanel, Name, Notice, Panel, ReadError, Table } from "../parts/basics.jsx";
 import { useEvenIfBlocked } from "../parts/blocked";
 import { Confirm } from "../parts/dialog.jsx";
 import { Filter, matches } from "../parts/filter.jsx";
@@ -252,23 +252,21 @@ function Agent({ host }) {
             )}
             <div className="cols">
                 <Panel title={count(list.length, "task")}>
-                    <table>
-                        <tbody>
-                            {list.map(({ assignedTask: t, status }) => (
-                                <tr key={t.taskId}>
-                                    <td>
-                                        <Name
-                                            text={`${jobName(t.task.job)} ${t.instanceId}`}
-                                            href={instanceUrl(jobKey(t.task.job), t.instanceId)}
-                                        />
-                                    </td>
-                                    <td className="w120">
-                                        <Icon name={family(status)} /> {word(status)}
-                                    </td>
-                                </tr>
-                            ))}
-                        </tbody>
-                    </table>
+                    <Table>
+                        {list.map(({ assignedTask: t, status }) => (
+                            <tr key={t.taskId}>
+                                <td>
+                                    <Name
+                                        text={`${jobName(t.task.job)} ${t.instanceId}`}
+                                        href={instanceUrl(jobKey(t.task.job), t.instanceId)}
+                                    />
+                                </td>
+                                <td className="w120">
+                                    <Icon name={family(status)} /> {word(status)}
+                                </td>
+                            </tr>
+                        ))}
+                    </Table>
                     {tasks.data && !list.length && <p className="pf dim">Nothing runs on it.</p>}
                 </Panel>
                 <FactsPanel title="Agent" facts={a ? factsOf(a) : []} />

@@ -110,7 +110,7 @@ function Cpu({ machine, showsAll }: ColumnProps) {
 }
 
 export function MachinePanel(props: Props) {
-    const { machine, error } = useMachine();
+    const { value: machine, error } = useMachine();
     const [showsAll, toggle] = useSwitch("List everything", "Only the largest", "link small");
     if (!machine && !error) return null;
     if (!machine) {

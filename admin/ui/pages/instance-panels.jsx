@@ -1,6 +1,7 @@
 // What an instance prints and takes, and where it runs.
 import { resourcesOf } from "../lib/config.js";
 import { clock, count, megabytes } from "../lib/format.js";
+import { portsText } from "../lib/instances.js";
 import { agentUrl, instanceUrl, jobName } from "../lib/jobs.js";
 import { taskLinks } from "../lib/links.js";
 import { useCall } from "../lib/live.js";
@@ -50,7 +51,6 @@ const neighbourLink = ({ task: { job }, instanceId }) => (
 
 export function Where({ task, config, version }) {
     const near = useNeighbours(task.host, task.id);
-    const ports = Object.entries(task.ports ?? {});
     const links = taskLinks(config?.taskLinks, task);
     const label = config?.metadata?.find(({ key }) => key === "version")?.value;
     const r = resourcesOf(config);
@@ -60,7 +60,7 @@ export function Where({ task, config, version }) {
             title="Where it runs"
             facts={[
                 ["Host", task.host && <a href={agentUrl(task.host)}>{task.host}</a>],
-                ["Ports", ports.length > 0 && ports.map(([name, port]) => `${name} ${port}`).join(", ")],
+                ["Ports", portsText(task.ports)],
                 ["Reserved", `${count(r.cpus, "CPU")}, ${megabytes(r.ramMb)} memory, ${megabytes(r.diskMb)} disk`],
                 ["Version", version],
                 ["Version label", label],

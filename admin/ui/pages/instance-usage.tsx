@@ -43,7 +43,7 @@ function Graphs({ samples }: { samples: TaskUsage[] }) {
 
 /** `cpus` is the job's request. What the agent calls its limit includes the executor's share, and may be only a weight. */
 function Usage({ taskId, cpus }: { taskId: string; cpus: number }) {
-    const { samples, error } = useTaskUsage(taskId);
+    const { value: samples = [], error } = useTaskUsage(taskId);
     const now = samples.at(-1);
     if (!now || (now.ramMb ?? now.cpuSecs ?? now.diskMb) === undefined) return null;
     return (

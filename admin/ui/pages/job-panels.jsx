@@ -1,7 +1,7 @@
 // The panels of the page of a job.
 import { useMemo, useState } from "react";
 import { count, duration, expand, fullTime, moment, number, percent, ranges, when } from "../lib/format.js";
-import { isUnhealthy } from "../lib/instances.js";
+import { isUnhealthy, portsText } from "../lib/instances.js";
 import { changeUrl, instanceUrl, taskUrl, updateUrl } from "../lib/jobs.js";
 import { dashboard, taskLinks } from "../lib/links.js";
 import { FAMILIES, family, updateEnded, updateIcon, updateWord, word } from "../lib/states.js";
@@ -19,11 +19,6 @@ import { IfAllowed } from "../parts/login";
 import { SidecarStates } from "./job-sidecars";
 
 const MOST_GROUPS = 3; // configurations side by side
-
-const portsText = (ports = {}) =>
-    Object.entries(ports)
-        .map(([name, port]) => `${name} ${port}`)
-        .join(", ");
 
 /** `status`: the InstanceStatus, if the scheduler has listed this instance. */
 const TaskRow = ({ job, i, status = {}, hasSidecars, onOpen }) => (

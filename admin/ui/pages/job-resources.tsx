@@ -106,8 +106,8 @@ function commonProcesses(instances: InstanceUsage[]) {
 
 export function UsagePanel({ job }: { job: JobKey }) {
     const [starts, setStarts] = useState([0]); // of the pages up to the present one
-    const page = useJobUsage(jobName(job), starts[starts.length - 1]);
-    const { instances = [], next, error } = page ?? {};
+    const { value: page, error } = useJobUsage(jobName(job), starts[starts.length - 1]);
+    const { instances = [], next } = page ?? {};
     const rows = [...instances.filter(isTight), ...instances.filter((usage) => !isTight(usage))];
     const [shown, toggle] = useFew(rows, FEW);
     const showsData = instances.some((usage) => usage.dataMb !== undefined);

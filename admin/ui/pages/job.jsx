@@ -16,6 +16,7 @@ import { useDialog } from "../parts/actions.jsx";
 import { lead, Notice, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { HistoryPanel } from "../parts/history";
+import { kindOf } from "../parts/jobtable.jsx";
 import { IfAllowed } from "../parts/login";
 import { Drawer } from "../parts/output.jsx";
 import { Restart, RestartProgress } from "../parts/restart";
@@ -127,9 +128,6 @@ function NextRun({ summary }) {
     );
 }
 
-const kindOf = (summary, config) =>
-    summary?.job.cronSchedule || summary?.stoppedSchedule ? "cron" : config ? (config.isService ? "service" : "batch") : null;
-
 const ActiveUpdate = ({ job, status }) => (
     <Notice
         icon={status.awaitsPromotion ? "paused" : "starting"}
@@ -182,7 +180,7 @@ export function JobPage({ job, query }) {
                 crumbs={<Crumbs job={job} />}
                 title={job.name}
                 short={bad ? `${job.name}: ${bad} fail` : job.name}
-                tag={isStopped ? "stopped" : kindOf(summary.data, config)}
+                tag={isStopped ? "stopped" : config && kindOf(summary.data, config)}
                 answer={<Answer {...view} verdict={status.data} />}
             >
                 {tasks.data && <JobActions {...actions} />}

@@ -4,7 +4,7 @@ import { duration, moment } from "../lib/format.js";
 import { jobUrl, taskUrl, updateUrl } from "../lib/jobs.js";
 import { useNow } from "../lib/live.js";
 import { byUser, plainMessage, reasonSentence } from "../lib/messages";
-import { Bar, Name, Note, Panel } from "../parts/basics.jsx";
+import { Bar, Name, Note, Panel, Table } from "../parts/basics.jsx";
 import { changeRows, FieldTable } from "../parts/diff.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { LastLines } from "./job-troubles.jsx";
@@ -55,30 +55,28 @@ export const valuesText = ({ values = {} }: Release) =>
 export function Steps({ release }: { release: Release }) {
     const now = useNow(1000);
     return (
-        <table aria-label="Steps of the release">
-            <tbody>
-                {release.jobs.map((job) => {
-                    const [icon, word] = stepOf(job, release);
-                    const endMs = job.finishedMs || (hasEnded(release) ? 0 : now);
-                    const hasTime = job.action !== "NONE" && job.startedMs > 0 && endMs > 0;
-                    return (
-                        <tr key={job.key.name}>
-                            <td className="w30">
-                                <Name text={job.key.name} href={jobUrl(job.key)} />
-                            </td>
-                            <td>
-                                <p>
-                                    <Icon name={icon} />{" "}
-                                    {job.updateId ? <a href={updateUrl(job.key, job.updateId)}>{word}</a> : word}{" "}
-                                    {job.remark && <span className="dim">It {job.remark}.</span>}
-                                </p>
-                            </td>
-                            <td className="num w100 dim">{hasTime && duration(endMs - job.startedMs)}</td>
-                        </tr>
-                    );
-                })}
-            </tbody>
-        </table>
+        <Table aria-label="Steps of the release">
+            {release.jobs.map((job) => {
+                const [icon, word] = stepOf(job, release);
+                const endMs = job.finishedMs || (hasEnded(release) ? 0 : now);
+                const hasTime = job.action !== "NONE" && job.startedMs > 0 && endMs > 0;
+                return (
+                    <tr key={job.key.name}>
+                        <td className="w30">
+                            <Name text={job.key.name} href={jobUrl(job.key)} />
+                        </td>
+                        <td>
+                            <p>
+                                <Icon name={icon} />{" "}
+                                {job.updateId ? <a href={updateUrl(job.key, job.updateId)}>{word}</a> : word}{" "}
+                                {job.remark && <span className="dim">It {job.remark}.</span>}
+                            </p>
+                        </td>
+                        <td className="num w100 dim">{hasTime && duration(endMs - job.startedMs)}</td>
+                    </tr>
+                );
+            })}
+        </Table>
     );
 }
 

@@ -2,14 +2,13 @@
 import { count, duration, fullTime, number, when } from "../lib/format.js";
 import { jobName, updateUrl } from "../lib/jobs.js";
 import { useNow } from "../lib/live.js";
-import { UPDATE_ACTIVE, updateIcon, updatePaused, updateWord } from "../lib/states.js";
+import { UPDATE_ACTIVE, UPDATE_ENDED, updateIcon, updatePaused, updateWord } from "../lib/states.js";
 import { userName } from "../lib/messages";
 import { useUpdates } from "../lib/updates";
 import { Name, Note, Panel, ReadError, Table } from "../parts/basics.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
 
-const ENDED = ["ROLLED_FORWARD", "ROLLED_BACK", "ABORTED", "ERROR", "FAILED"];
 const LIMIT = 100;
 const COLUMNS = { Job: "w35", State: "", By: "w160 opt", Began: "num w100 opt" };
 
@@ -37,27 +36,25 @@ const UpdateTable = ({ updates, now, isActive }) => (
     </Table>
 );
 
+function answerFor(active, paused) {
+    if (!active) return <b>No update is in progress.</b>;
+    return (
+        <>
+            <b>{count(active, "update is", "updates are")} in progress</b>
+            {paused > 0 && ` (${number(paused)} paused)`}.
+        </>
+    );
+}
+
 export function UpdatesPage() {
     const now = useNow();
     const active = useUpdates({ updateStatuses: UPDATE_ACTIVE, limit: LIMIT });
-    const ended = useUpdates({ updateStatuses: ENDED, limit: LIMIT });
+    const ended = useUpdates({ updateStatuses: [...UPDATE_ENDED], limit: LIMIT });
     const list = [...(active.data ?? [])].sort((a, b) => updatePaused(b.state.status) - updatePaused(a.state.status));
     const paused = list.filter((u) => updatePaused(u.state.status)).length;
-    const answer =
-        active.data &&
-        (list.length ? (
-            <>
-                <b>
-                    {count(list.length, "update")} {list.length === 1 ? "is" : "are"} in progress
-                </b>
-                {paused > 0 && ` (${number(paused)} paused)`}.
-            </>
-        ) : (
-            <b>No update is in progress.</b>
-        ));
     return (
         <>
-            <Head title="Updates" answer={answer ?? "\u00a0"} />
+            <Head title="Updates" answer={active.data ? answerFor(list.length, paused) : "\u00a0"} />
             <ReadError of={active} what="the updates" />
             {list.length > 0 && (
                 <Panel title="In progress">

@@ -53,10 +53,10 @@ export const Heads = ({ columns, unseen }) => (
     </thead>
 );
 
-/** The children are the rows. */
-export const Table = ({ columns, unseen = "", children, ...rest }) => (
+/** The children are the rows. Without `columns` it has no head. @param {Record<string, unknown>} props */
+export const Table = ({ columns, unseen, children, ...rest }) => (
     <table {...rest}>
-        <Heads columns={columns} unseen={unseen} />
+        {columns && <Heads columns={columns} unseen={unseen} />}
         <tbody>{children}</tbody>
     </table>
 );
@@ -66,17 +66,11 @@ const TAIL = 12;
 /** A name that a user has chosen. When it is too long it loses its middle: the end tells names apart. */
 export function Name({ text, href, className = "" }) {
     const Tag = href ? "a" : "span";
-    if (text.length <= 2 * TAIL) {
-        return (
-            <Tag className={`one ${className}`} href={href} title={text}>
-                {text}
-            </Tag>
-        );
-    }
+    const isLong = text.length > 2 * TAIL;
     return (
-        <Tag className={`nm ${className}`} href={href} title={text}>
-            <span>{text.slice(0, -TAIL)}</span>
-            <span>{text.slice(-TAIL)}</span>
+        <Tag className={`${isLong ? "nm" : "one"} ${className}`} href={href} title={text}>
+            {isLong && <span>{text.slice(0, -TAIL)}</span>}
+            {isLong ? <span>{text.slice(-TAIL)}</span> : text}
         </Tag>
     );
 }

@@ -29,24 +29,18 @@ function useArrows() {
     return { ref: box, onKeyDown };
 }
 
+const LEGEND = [...FAMILIES].reverse().concat("next");
+
 function Legend({ items, words, hint }) {
     const counts = countStates(items);
     return (
         <div className="legend">
-            {[...FAMILIES]
-                .reverse()
-                .concat("next")
-                .map(
-                    (state) =>
-                        counts[state] && (
-                            <span key={state}>
-                                <i className={cellClass(state)}>
-                                    {!["running", "next"].includes(state) && <Icon name={state} />}
-                                </i>
-                                {words[state]} {counts[state]}
-                            </span>
-                        ),
-                )}
+            {LEGEND.filter((state) => counts[state]).map((state) => (
+                <span key={state}>
+                    <i className={cellClass(state)}>{!["running", "next"].includes(state) && <Icon name={state} />}</i>
+                    {words[state]} {counts[state]}
+                </span>
+            ))}
             {hint && <span>{hint}</span>}
         </div>
     );

@@ -2,6 +2,7 @@
 import { splitChange } from "../lib/config.js";
 import { count } from "../lib/format.js";
 import { diffLines } from "../lib/line-diff";
+import { Table } from "./basics.jsx";
 import { useSwitch } from "./few";
 
 const ChangedLines = ({ text, other, Tag }) => (
@@ -103,20 +104,18 @@ export const changeRows = (fields, prefix = "") =>
 
 const OneConfig = ({ rows, all, toggle }) => (
     <>
-        <table className="diff one-config">
-            <tbody>
-                {rows
-                    .filter((r) => all || !r.isDetail)
-                    .map((r) => (
-                        <tr key={r.name}>
-                            <td className="dim field">{r.name}</td>
-                            <td>
-                                <Value text={r.texts[0]} />
-                            </td>
-                        </tr>
-                    ))}
-            </tbody>
-        </table>
+        <Table className="diff one-config">
+            {rows
+                .filter((r) => all || !r.isDetail)
+                .map((r) => (
+                    <tr key={r.name}>
+                        <td className="dim field">{r.name}</td>
+                        <td>
+                            <Value text={r.texts[0]} />
+                        </td>
+                    </tr>
+                ))}
+        </Table>
         {rows.some((r) => r.isDetail) && <p className="pf">{toggle}</p>}
     </>
 );

@@ -22,8 +22,10 @@ const WORDS = {
     killed: "Terminated",
 };
 
-export const kindOf = (s) =>
-    s.job.cronSchedule || s.stoppedSchedule ? "cron" : s.job.taskConfig.isService ? "service" : "batch";
+export function kindOf(summary, config) {
+    if (summary?.job.cronSchedule || summary?.stoppedSchedule) return "cron";
+    return config.isService ? "service" : "batch";
+}
 
 /** failing: the jobs whose instances keep failing. updates: the summaries of active updates.
  * attention, problem: the entries of getClusterStatus for this job, if any. */
@@ -32,7 +34,7 @@ export function describeJob(s, failing, updates, attention, problem) {
     const { activeTaskCount: active = 0, pendingTaskCount: pending = 0, finishedTaskCount: finished = 0 } = s.stats;
     const f = attention?.state === "FAILING" ? failing.find((f) => jobName(f) === name) : null;
     const update = updates.find((u) => jobName(u.key.job) === name && !updateEnded(u.state.status));
-    const kind = kindOf(s);
+    const kind = kindOf(s, s.job.taskConfig);
     const total = active + pending;
     const bad = f?.instances.length ?? 0;
     let state = "running";
