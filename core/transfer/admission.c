@@ -80,14 +80,19 @@ static bool update_needs_move(const struct sched *s, const struct task *t)
     return task_data_mb(r->wish.successor->api) && !filter_host(host, r->wish.successor->api);
 }
 
+bool transfer_needs_consent(struct sched *s, const struct api_volume_transfer *api)
+{
+    /* Replacing the volume of an unreachable agent needs none: the user has given that agent up. */
+    const struct task *writer = transfer_writer(s, api->job, api->instance);
+    return writer && (api->source_id.p || !task_awaits_agent(s, writer));
+}
+
 static bool may_stop(struct admission *q)
 {
     const struct api_volume_transfer *api = &q->order->api;
-    const struct task *writer = transfer_writer(q->s, api->job, api->instance);
-    if (!writer || q->order->spares_instance) return true;
+    if (q->order->spares_instance || !transfer_needs_consent(q->s, api)) return true;
 
-    /* Replacing the volume of an unreachable agent needs no consent: the user has given that agent up. */
-    if (task_awaits_agent(q->s, writer) && !api->source_id.p) return true;
+    const struct task *writer = transfer_writer(q->s, api->job, api->instance);
     if (!q->order->may_stop)
         return REFUSE(q, "The volume is in use: instance %d is %s on %.*s. Give --stop to restart it%s.", api->instance,
                       status_name(writer->status), STR_ARG(writer->slave_host),

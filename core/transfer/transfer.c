@@ -339,6 +339,7 @@ static void review_stop(struct sched *s, struct replacement *r)
 static void note_stop(struct sched *s, struct replacement *r)
 {
     struct operation *op = r->wish.arg;
+    transfer_of(op)->listed.blocks_launch = true;
     op->record.transfer->has_stopped = true;
     op->progress_ms = s->mono_ms + kill_grace_ms(s, r->wish.task);
     operation_save(s, op);
@@ -356,7 +357,6 @@ static bool stop_instance(struct sched *s, struct operation *op)
     /* Other work has gone ahead while this stop was waiting for the job's limits. */
     if (!transfer_await_lock(s, op)) {
         gate_withdraw(s, gate_waiting(s, writer, PARTY_TRANSFER));
-        t->listed.blocks_launch = false;
         return false;
     }
 
@@ -917,10 +917,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     t->upgrade = order->upgrade;
     t->is_part_of_upgrade = order->is_part_of_upgrade;
     t->on_end = order->on_end;
-
-    /* Without this, a task could start that the user has not agreed to stop. */
-    bool must_stay_idle = api->shared ? !t->may_stop : !transfer_writer(s, api->job, api->instance);
-    t->listed.blocks_launch = !t->spares_instance && must_stay_idle;
+    transfer_keep_idle(s, t);
 
     if (api->source_id.p && !api->shared)
         op->needed_host = arena_str(&op->arena, store_volume(s->store, api->source_id)->host);

@@ -115,6 +115,9 @@ static inline int64_t transfer_copy_bytes(const struct api_volume_transfer *api)
 bool transfer_admit(struct sched *s, const struct transfer_request *r, struct transfer_order *ret,
                     struct transfer_refusal *ret_refusal);
 
+/* Whether a transfer that does not spare its instance would stop a task that the user has not given up. */
+bool transfer_needs_consent(struct sched *s, const struct api_volume_transfer *api);
+
 /* Whether a task with this config can write a dump, and load one. */
 bool transfer_can_dump(const struct api_task_config *task, struct arena *a);
 
@@ -126,7 +129,9 @@ struct str transfer_lock_forecast(struct sched *s, const struct transfer_order *
 void transfer_claim_lock(struct sched *s, struct transfer *t, const struct transfer_order *order);
 /* What a rehearsal must give way to now, in the step's scratch memory; unset: nothing. */
 struct str transfer_rehearsal_obstacle(struct sched *s, const struct api_job_key *job);
-/* The step in which it waits for the releases that came first. */
+/* Keeps tasks from starting that the user has not agreed to stop. */
+void transfer_keep_idle(const struct sched *s, struct transfer *t);
+/* The step in which it waits for the releases that came first. Its instance may run meanwhile. */
 bool transfer_await_lock(struct sched *s, struct operation *op);
 /* Whether a new transfer ends the one that its instance has. */
 bool transfer_displaces(const struct api_volume_transfer *api, const struct listed_transfer *other);

@@ -106,6 +106,24 @@ static void follow_job(struct sched *s, struct transfer *t)
     t->can_load = t->can_load && transfer_can_dump(task, &s->step.scratch);
 }
 
+void transfer_keep_idle(const struct sched *s, struct transfer *t)
+{
+    const struct api_volume_transfer *api = &t->listed.api;
+    bool must_stay_idle = api->shared ? !t->may_stop : !transfer_writer(s, api->job, api->instance);
+    t->listed.blocks_launch |= !t->spares_instance && must_stay_idle;
+}
+
+static bool resume_after_wait(struct sched *s, struct transfer *t)
+{
+    const struct api_volume_transfer *api = &t->listed.api;
+    if (!t->spares_instance && !t->may_stop && transfer_needs_consent(s, api))
+        return operation_fail(s, &t->listed.op, "the instance has started meanwhile; give --stop to restart it");
+
+    transfer_keep_idle(s, t);
+    if (!api->target_id.p) follow_job(s, t);
+    return true;
+}
+
 bool transfer_await_lock(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
@@ -113,13 +131,10 @@ bool transfer_await_lock(struct sched *s, struct operation *op)
 
     bool has_waited = op->claim.waiting_ms != 0;
     const struct lock_claim *obstacle = lock_take(s, &op->claim);
-    if (!obstacle) {
-        if (has_waited && !t->listed.api.target_id.p) follow_job(s, t);
-        return true;
-    }
+    if (!obstacle) return !has_waited || resume_after_wait(s, t);
 
-    /* The work that goes first may need the instance, which a move stops in any case. */
-    if (t->listed.api.kind == API_TRANSFER_KIND_MOVE) t->listed.blocks_launch = false;
+    /* The work that goes first may need the instance. */
+    t->listed.blocks_launch = false;
 
     /* The wait does not count toward the step's limit. */
     op->progress_ms = s->mono_ms;

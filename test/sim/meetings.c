@@ -1,7 +1,8 @@
 /* Meetings of operations that take longer than a pair, in the shop of lib/pairs_shop.h. */
 #include "core/record/record.h"
 #include "core/status/problems.h"
-#include "core/transfer/transfer.h"
+#include "core/tasks/status.h"
+#include "core/transfer/transfer_impl.h"
 #include "test/sim/lib/pairs_shop.h"
 
 #include <setjmp.h>
@@ -241,6 +242,43 @@ static void a_fix_waits_behind_a_stuck_release_until_that_is_aborted(void **stat
     await_success(shop, fix);
 }
 
+/* Returns the restore, which has found the database without a task, and waits for a revert that needs the database. */
+static struct model_transfer *restore_during_revert(struct shop *shop, const char *stop)
+{
+    struct model *m = shop->m;
+    struct api_job_key db = { STR("web"), STR("prod"), STR("j1") };
+    pass(shop, MINUTE);
+    model_exit_now(m, model_process(m, STR("web/prod/j1/0")), MESOS_FAILED);
+    while (transfer_writer(m->rig.s, &db, 0)) shop_tick(shop);
+    assert_true(model_call(m, "revertApplication", "{" SHOP_APPLICATION ",'number':2}"));
+    int number = m->rig.reply->result->release_result->release->number;
+
+    assert_true(
+        model_call(m, "restoreVolume", "{" SHOP_JOB ",'instance':0,'stop':%s,'copyId':'0123abcd'}", SHOP_DB, stop));
+    assert_non_null(strstr(ANSWER(shop), "the restore waits for the end of release"));
+    shop->restored = shop->last_dump;
+    struct model_transfer *t = model_transfer(m, m->rig.reply->result->volumes_result->transfers->id);
+    pass(shop, 20 * SECOND);
+    assert_non_null(shop_working(shop, SHOP_DB, false));
+
+    await_success(shop, number);
+    for (int seconds = 0; t->ended_ms == NOT_YET && seconds < 600; seconds++) pass(shop, SECOND);
+    return t;
+}
+
+static void a_restore_that_waits_lets_its_instance_start(void **state)
+{
+    assert_true(restore_during_revert(*state, "true")->has_succeeded);
+}
+
+static void a_restore_without_consent_fails_if_its_instance_has_started_meanwhile(void **state)
+{
+    struct shop *shop = *state;
+    struct model_transfer *t = restore_during_revert(shop, "false");
+    assert_non_null(strstr(transfer_find(shop->m->rig.s, t->id)->message.p, "give --stop"));
+    assert_non_null(shop_working(shop, SHOP_DB, false));
+}
+
 static void a_job_of_a_release_may_not_wait_for_that_release(void **state)
 {
     struct shop *shop = *state;
@@ -300,6 +338,9 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(an_import_into_a_new_job_delays_no_release, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_claim_of_a_restart_ends_with_its_abort, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_fix_waits_behind_a_stuck_release_until_that_is_aborted, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_restore_that_waits_lets_its_instance_start, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_restore_without_consent_fails_if_its_instance_has_started_meanwhile, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_job_of_a_release_may_not_wait_for_that_release, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_migration_outside_a_release_waits_for_a_requested_dump, set_up, tear_down),
     };
