@@ -49,6 +49,8 @@ static const struct option options[] = {
       "address" },
     { "job-addresses", TEXT, AT(job_addresses), NULL,
       "the file `names` of aurora-addresses; while it exists, names give the addresses of jobs" },
+    { "http-command-executor", SWITCH, AT(http_command_executor), NULL,
+      "keep the result of a command that exits while its agent restarts" },
     { "stop-gracefully", SWITCH, AT(stop_gracefully), NULL,
       "at the first signal, give tasks their grace period; a second one kills them" },
     { "simulate", SWITCH, AT(simulate), NULL, "run no commands: each task follows the script" },

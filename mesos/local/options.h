@@ -13,7 +13,7 @@ struct options {
     uint16_t port, dns_port;
     uint32_t agents, max_processes, gc_headroom;
     bool switch_user, simulate, authenticate, help, verbose, server, keep_key, control;
-    bool enforce_memory, enforce_disk, trim_output, stop_gracefully;
+    bool enforce_memory, enforce_disk, trim_output, http_command_executor, stop_gracefully;
     uint64_t seed;
     int64_t allocation_interval_ms, agent_reregister_ms, authentication_timeout_ms, gc_delay_ms;
     int64_t image_gc_delay_ms;

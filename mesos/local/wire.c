@@ -262,6 +262,7 @@ static struct master_config master_settings(struct wire *w)
                                .authenticate = o->authenticate,
                                .simulator = &w->simulation.simulator,
                                .shared_ports = o->shared_ports,
+                               .http_command_executor = o->http_command_executor,
                                .io = { .send = send_message, .link = link_peer, .arg = w } };
     if (!o->simulate) {
         c.io.run = run_task;

@@ -197,7 +197,7 @@ REMOVED = {
     "metric problems_data_outside_volume": "data_outside_volume",
     "field aurora app history www/prod/store --json .releases[].jobs[].restartId str": "restartId",
     **{f"option mesos-local --{name}": f"--{name}"
-       for name in ("advertise-ip", "advertise-port", "burst-limit", "http-command-executor", "offer-timeout")},
+       for name in ("advertise-ip", "advertise-port", "burst-limit", "offer-timeout")},
 }
 
 

@@ -62,6 +62,7 @@ struct master_config {
     int64_t agent_reregister_ms; /* then a disconnected agent becomes unreachable */
     bool authenticate;           /* refuse frameworks that are not authenticated */
     struct simulator *simulator; /* borrowed */
+    bool http_command_executor;  /* the exit of a command survives a restart of its agent */
     const char *shared_ports;    /* like "[1024-9999]": every agent offers them too; NULL: none; not copied */
     struct master_io io;
 };

@@ -532,7 +532,7 @@ void master_task_event(struct master *m, struct task *t, Mesos__TaskState state,
         leave_executor(m, t);
     }
     /* The default command executor sends its last update once, and exits a second later. */
-    if (over && reason < 0 && !t->custom && t->agent->restarting) {
+    if (over && reason < 0 && !t->custom && t->agent->restarting && !m->config.http_command_executor) {
         state = MESOS__TASK_STATE__TASK_FAILED;
         reason = MESOS__TASK_STATUS__REASON__REASON_EXECUTOR_TERMINATED;
         message = "Executor terminated";
