@@ -74,10 +74,10 @@ LOG_BUGS = {
     # These are what release 0.4.0 does.
     "import-without-generation": ("log/paxos/quorum.c", {"return unrecorded;": "return 0;"}),
     "former-member-forgets": (PEERS, {"peers_mark_directory(p);": ";"}),
-    "copies-ordered-by-sequence": (MEMBERS, {"a->registered_ms && ": "false && "}),
+    "copies-ordered-by-sequence": (MEMBERS, {"(a->registered_ms != b->registered_ms)": "(false)"}),
     "restart-taken-for-a-copy": (
         MEMBERS,
-        {"a->registered_ms && ": "false && ", "heard_ms > of->first_heard_ms + MEMBERS_REPORT_MS": "true"},
+        {"(a->registered_ms != b->registered_ms)": "(false)", "heard_ms > of->first_heard_ms + MEMBERS_REPORT_MS": "1"},
     ),
     # These are what release 0.5.0 does.
     "missing-record-admits-import": (STANDING, {"v->was_rejected && !v->succession.had_record": "false"}),
@@ -103,10 +103,10 @@ CORE_BUGS = {
     ),
     "refusal-taken-for-consent": ("causes", "policy", (CONSENT, {"= read_answer(s, q, ev);": "= true;"})),
     "even-if-blocked-awaits-extra": (
-        "causes", "consent", (BUDGET, {"|| !w->even_if_blocked) return v;": "|| true) return v;"}),
+        "causes", "consent", (BUDGET, {"!w->even_if_blocked && !surge_is_optional(s, w)": "!surge_is_optional(s, w)"}),
     ),
     "stop-without-extra": ("causes", "surge", (SURGE, {"c->covering > c->down": "c->covering >= c->down"})),
-    "extra-leaves-early": ("causes", "surge", (SURGE, {" && needed-- <= 0 && !is_last_stand_in(s, j, t)": ""})),
+    "extra-leaves-early": ("causes", "surge", (SURGE, {" && needed-- <= 0 && !needs_last_stand_in(s, j)": ""})),
     "secret-not-read": ("causes", "successor", ("core/gate/successor.c", {"if (!secrets.n)": "if (true)"})),
     "successor-keeps-nothing": (
         "causes", "room", (HOLDS, {"== KEEPS_NOTHING ||": "== KEEPS_NOTHING || h->state == HOLD_COMMITTED ||"}),
@@ -124,18 +124,15 @@ CORE_BUGS = {
         "releases", "waits", ("core/transfer/turns.c", {"dump) return true;": "dump) return false;"}),
     ),
     "force-restarts-nothing": (
-        "releases", "success", ("core/release/forward.c", {"!has_task_from_before(job, j->started_ms)": "true"}),
+        "releases", "success", ("core/release/forward.c", {"terms.forced_by = x->release->number;": ";"}),
     ),
     "lock-is-never-dropped": (
-        "releases", "ends", ("core/gate/outages.c", {"is_asking ? LOCK_QUEUED : LOCK_ABSENT": "c->claim.state"}),
-    ),
-    "repair-waits-for-other-jobs": (
-        "releases", "repairs", ("core/operation/lock.c", {"return release->is_repair;": "return false;"}),
+        "releases", "ends", ("core/gate/outages.c", {"return c->claim.state == LOCK_QUEUED &&": "return true ||"}),
     ),
     "checksum-ignored": ("causes", "data", (TRANSFER, {"sender->stream_sum != receiver->stream_sum": "false"})),
     "volume-not-switched": ("causes", "data", (TRANSFER, {"volume_put_first(s, target);": ""})),
-    "revert-ignores-order": ("releases", "database", (ORDER, {"if (has_data) return HOLDS_ALL;": ""})),
-    "leavers-always-stop-last": ("releases", "room", (ORDER, {"!p.stopping.n) make_room": "false) make_room"})),
+    "revert-ignores-order": ("releases", "database", (ORDER, {"if (job_is_data_service(p->s, j->key)) return true;": ""})),
+    "leavers-always-stop-last": ("releases", "room", (ORDER, {"make_room(p, j, wave);": ""})),
     "database-left-on-old-version": (
         "releases", "data", ("core/release/backward.c", {"if (!may_resume(s, x, j))": "if (true)"}),
     ),
