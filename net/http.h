@@ -111,11 +111,10 @@ struct http_server_config {
     void *arg;
 };
 
-/* Creates a server that does not listen yet. config is copied. */
-int http_server_new(uv_loop_t *loop, const struct http_server_config *config, struct http_server **ret);
-/* Listens at an IPv4 or IPv6 literal; port 0 takes a free one. Can be called once. ERR_BUSY: the address is in use;
- * ERR_INVALID: it is not an address of this host; ERR_IO. */
-int http_server_listen(struct http_server *s, const char *ip, uint16_t port);
+/* Listens at an IPv4 or IPv6 literal; port 0 takes a free one. config is copied. ERR_BUSY: the address is in use;
+ * ERR_INVALID: it is not an address of this host; ERR_IO. After an error, the loop must run to free the server. */
+int http_server_open(uv_loop_t *loop, const struct http_server_config *config, const char *ip, uint16_t port,
+                     struct http_server **ret);
 uint16_t http_server_port(const struct http_server *s);
 /* Stops listening and closes all connections. The server is freed before cb is called. */
 void http_server_close(struct http_server *s, void (*cb)(void *arg), void *arg);

@@ -171,23 +171,6 @@ static void set_defaults(struct http_server_config *c)
     if (!c->buffers_per_turn) c->buffers_per_turn = 1;
 }
 
-int http_server_new(uv_loop_t *loop, const struct http_server_config *config, struct http_server **ret)
-{
-    assert(config->on_request);
-    struct http_server *s = xcalloc(1, sizeof(*s));
-    s->loop = loop;
-    s->cfg = *config;
-    set_defaults(&s->cfg);
-    s->timer_due = UINT64_MAX;
-    s->date_sec = -1;
-    uv_timer_init(loop, &s->timer);
-    uv_idle_init(loop, &s->idle);
-    s->listener.data = s->timer.data = s->idle.data = s;
-    s->n_handles = 2;
-    *ret = s;
-    return 0;
-}
-
 /* Very many clients may come at once. After some of them the loop takes another turn: as long as a connection is not
  * accepted, no other one is reported. */
 static void on_connection(struct listener *l)
@@ -200,12 +183,27 @@ static void on_connection(struct listener *l)
         conn_accept(s);
 }
 
-int http_server_listen(struct http_server *s, const char *ip, uint16_t port)
+int http_server_open(uv_loop_t *loop, const struct http_server_config *config, const char *ip, uint16_t port,
+                     struct http_server **ret)
 {
-    assert(!s->listening && !s->closing);
-    s->listening = true;
-    s->n_handles++;
-    return listener_open(&s->listener, s->loop, ip, port, on_connection);
+    assert(config->on_request);
+    struct http_server *s = xcalloc(1, sizeof(*s));
+    s->loop = loop;
+    s->cfg = *config;
+    set_defaults(&s->cfg);
+    s->timer_due = UINT64_MAX;
+    s->date_sec = -1;
+    uv_timer_init(loop, &s->timer);
+    uv_idle_init(loop, &s->idle);
+    s->listener.data = s->timer.data = s->idle.data = s;
+    s->n_handles = 3;
+
+    int err = listener_open(&s->listener, loop, ip, port, on_connection);
+    if (err)
+        http_server_close(s, NULL, NULL);
+    else
+        *ret = s;
+    return err;
 }
 
 uint16_t http_server_port(const struct http_server *s)
@@ -264,7 +262,7 @@ void http_server_close(struct http_server *s, void (*cb)(void *arg), void *arg)
         conn_flush(c);
         conn_close(c);
     }
-    if (s->listening) listener_close(&s->listener, on_listener_closed);
+    listener_close(&s->listener, on_listener_closed);
     uv_close((uv_handle_t *)&s->timer, on_handle_closed);
     uv_close((uv_handle_t *)&s->idle, on_handle_closed);
 }

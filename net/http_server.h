@@ -112,7 +112,6 @@ struct http_server {
     int64_t date_sec;
     unsigned n_accepted; /* since the last run of `idle` */
     bool accepts_later;  /* a connection waits for the next run of `idle` */
-    bool listening;
     bool closing;
     unsigned n_handles;
     void (*close_cb)(void *arg);

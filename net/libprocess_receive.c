@@ -98,9 +98,5 @@ int lp_receive_start(struct libprocess *lp)
         .on_drain = on_drain,
         .arg = lp,
     };
-    int rv = http_server_new(lp->loop, &cfg, &lp->server);
-    if (rv) return rv;
-    rv = http_server_listen(lp->server, lp->cfg.ip, lp->cfg.port);
-    if (rv) http_server_close(lp->server, NULL, NULL);
-    return rv;
+    return http_server_open(lp->loop, &cfg, lp->cfg.ip, lp->cfg.port, &lp->server);
 }

@@ -352,14 +352,12 @@ static int listen_one(struct app *a, enum flag_id flag, struct tls *tls, struct 
         .on_drain = site_on_drain,
         .arg = a->site,
     };
-    int err = http_server_new(a->loop, &c, ret);
-    if (err) return err;
 
     /* Listen on -ip, or on all addresses. The IPv6 address takes IPv4 connections, too, but a machine may not have it. */
     const char *ip = flag_text(a->flags, FLAG_ip);
     uint16_t port = (uint16_t)flag_int(a->flags, flag);
-    err = http_server_listen(*ret, ip ? ip : "::", port);
-    if (err && err != ERR_BUSY && !ip) err = http_server_listen(*ret, "0.0.0.0", port);
+    int err = http_server_open(a->loop, &c, ip ? ip : "::", port, ret);
+    if (err && err != ERR_BUSY && !ip) err = http_server_open(a->loop, &c, "0.0.0.0", port, ret);
     if (err)
         buf_addf(err_text, "cannot listen on %s:%u (flags -ip, -%s): %s", ip ? ip : "all addresses", port,
                  flag_name(flag), err_str(err));

@@ -9,13 +9,41 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import Cluster, free_port, wait_until
+from cluster import Cluster, Scheduler, free_port, wait_until
 from tiers import extended
 from thrift.Thrift import TApplicationException
 import thrift_api
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 KEY = {"role": "www", "environment": "prod", "name": "hello"}
+# With $FAILING_CALL, socket() fails as on a kernel without IPv6, or bind() as on one where it is turned off.
+NO_IPV6 = r"""
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+static int fails(const char *call, int family, int error)
+{
+    if (family != AF_INET6 || strcmp(getenv("FAILING_CALL"), call) != 0) return 0;
+    errno = error;
+    return 1;
+}
+
+int socket(int family, int type, int protocol)
+{
+    __typeof__(socket) *next = dlsym(RTLD_NEXT, "socket");
+    return fails("socket", family, EAFNOSUPPORT) ? -1 : next(family, type, protocol);
+}
+
+int bind(int fd, const struct sockaddr *address, socklen_t n)
+{
+    __typeof__(bind) *next = dlsym(RTLD_NEXT, "bind");
+    return fails("bind", address->sa_family, EADDRNOTAVAIL) ? -1 : next(fd, address, n);
+}
+"""
 
 
 def description(name="hello", command="while true; do echo hello; sleep 1; done", instances=1, **config):
@@ -571,6 +599,20 @@ class StartTest(unittest.TestCase):
                                             env={"LIBPROCESS_IP": "127.0.0.1", "LIBPROCESS_PORT": str(port)})
             self.assertEqual(rc, 1)
             self.assertIn(f"127.0.0.1:{port} (LIBPROCESS_IP, LIBPROCESS_PORT): in use", err)
+
+    def test_a_machine_without_ipv6(self):
+        library = self.enterContext(tempfile.TemporaryDirectory()) + "/no-ipv6.so"
+        subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", library], input=NO_IPV6, text=True, check=True)
+        for call in ("socket", "bind"):
+            with self.subTest(call), tempfile.TemporaryDirectory() as d:
+                env = {"LD_PRELOAD": library, "FAILING_CALL": call, "ASAN_OPTIONS": "verify_asan_link_order=0"}
+                s = Scheduler(os.environ["BUILD"], d, "127.0.0.1:1", [], env)
+                s.argv.remove("-ip=127.0.0.1")
+                try:
+                    s.start(active=False)
+                    self.assertEqual(s.stop(), 0)
+                finally:
+                    s.kill9()
 
     def test_a_folder_that_is_not_a_log(self):
         with tempfile.TemporaryDirectory() as d:

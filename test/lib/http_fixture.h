@@ -102,8 +102,7 @@ static inline struct fixture *start(struct http_server_config cfg)
     cfg.on_drain = on_drain;
     cfg.arg = f;
     f->cfg = cfg;
-    assert_int_equal(http_server_new(&f->loop, &cfg, &f->server), 0);
-    assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &cfg, "127.0.0.1", 0, &f->server), 0);
     assert_true(http_server_port(f->server) != 0);
     return f;
 }

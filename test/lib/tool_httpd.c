@@ -92,7 +92,7 @@ int main(int argc, char **argv)
     uv_signal_t term;
     struct http_server_config c = { .on_request = on_request, .on_abandoned = on_abandoned, .arg = loop };
     for (int i = 1; i < argc; i++) set(&c, argv[i]);
-    if (http_server_new(loop, &c, &server) || http_server_listen(server, "127.0.0.1", 0)) return 1;
+    if (http_server_open(loop, &c, "127.0.0.1", 0, &server)) return 1;
     printf("%u\n", http_server_port(server));
     fflush(stdout);
     uv_signal_init(loop, &term);

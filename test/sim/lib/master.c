@@ -336,8 +336,7 @@ static void run_master(struct sim_node *n)
 
     int err = libprocess_new(&(struct libprocess_config){ .loop = &master.loop, .ip = n->ip, .port = 5050 }, &lp);
     if (!err) err = lp_spawn(lp, "master", &handlers, &master.process);
-    if (!err) err = http_server_new(&master.loop, &http, &master.coordinator);
-    if (!err) err = http_server_listen(master.coordinator, n->ip, 80);
+    if (!err) err = http_server_open(&master.loop, &http, n->ip, 80, &master.coordinator);
     assert(!err);
     uv_run(&master.loop, UV_RUN_DEFAULT);
 }

@@ -67,8 +67,7 @@ static void start(struct fixture *f)
 {
     struct http_server_config c = { .on_request = on_request };
     uv_loop_init(&f->loop);
-    assert_int_equal(http_server_new(&f->loop, &c, &f->server), 0);
-    assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &c, "127.0.0.1", 0, &f->server), 0);
     f->client = http_client_new(&f->loop);
 }
 

@@ -63,8 +63,7 @@ static int set_up(void **state)
     };
     uv_loop_init(&f->loop);
     assert_int_equal(uv_sem_init(&f->gate, 0), 0);
-    assert_int_equal(http_server_new(&f->loop, &config, &f->server), 0);
-    assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &config, "127.0.0.1", 0, &f->server), 0);
     *state = f;
     return 0;
 }

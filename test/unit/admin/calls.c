@@ -75,8 +75,7 @@ static int set_up(void **state)
     struct calls_config c = { .loop = &f->loop, .stats = f->stats, .run = run, .arg = f };
     f->calls = calls_new(&c);
     struct http_server_config sc = { .on_request = on_request, .on_abandoned = exchange_abandoned, .arg = f };
-    assert_int_equal(http_server_new(&f->loop, &sc, &f->server), 0);
-    assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &sc, "127.0.0.1", 0, &f->server), 0);
     *state = f;
     return 0;
 }

@@ -83,8 +83,7 @@ static void start(struct fixture *f, const char *ini, const char *more)
     assert_int_equal(open_auth(f, "-http_authentication_mechanism=basic", more), 0);
     f->gate = gate_new(&f->loop, f->auth, serve, f);
     struct http_server_config sc = { .on_request = on_request, .on_abandoned = exchange_abandoned, .arg = f };
-    assert_int_equal(http_server_new(&f->loop, &sc, &f->server), 0);
-    assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &sc, "127.0.0.1", 0, &f->server), 0);
 }
 
 static int tear_down(void **state)

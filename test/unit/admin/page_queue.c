@@ -43,7 +43,7 @@ static int set_up(void **state)
     f = (struct fixture){ .queue.used_ns = LIMIT_PASS_PAGES_NS };
     uv_loop_init(&f.loop);
     struct http_server_config c = { .on_request = on_request, .on_abandoned = exchange_abandoned };
-    return http_server_new(&f.loop, &c, &f.server) || http_server_listen(f.server, "127.0.0.1", 0);
+    return http_server_open(&f.loop, &c, "127.0.0.1", 0, &f.server);
 }
 
 static int tear_down(void **state)

@@ -225,8 +225,7 @@ static void ignore(struct http_request *r, void *arg)
 static uint16_t serve(struct fixture *f, struct http_server_config c, struct http_server **ret)
 {
     c.arg = f;
-    assert_int_equal(http_server_new(&f->loop, &c, ret), 0);
-    assert_int_equal(http_server_listen(*ret, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &c, "127.0.0.1", 0, ret), 0);
     return http_server_port(*ret);
 }
 

@@ -71,8 +71,7 @@ static struct fixture *start(uint32_t max_events, uint64_t idle_ms)
     struct http_server_config h = {
         .on_request = on_request, .on_abandoned = on_abandoned, .on_drain = on_drain, .idle_ms = idle_ms, .arg = f
     };
-    assert_int_equal(http_server_new(&f->loop, &h, &f->server), 0);
-    assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &h, "127.0.0.1", 0, &f->server), 0);
     return f;
 }
 

@@ -593,19 +593,14 @@ static void handlers_cannot_split_headers(void **state)
 static void listen_errors(void **state)
 {
     struct fixture *f = *state;
-    struct http_server *s;
-    bool closed = false;
+    struct http_server *s = NULL;
     struct fixture other = { 0 };
-    assert_int_equal(http_server_new(&f->loop, &f->cfg, &s), 0);
-    assert_int_equal(http_server_listen(s, "127.0.0.1", http_server_port(f->server)), ERR_BUSY);
+    assert_int_equal(http_server_open(&f->loop, &f->cfg, "127.0.0.1", http_server_port(f->server), &s), ERR_BUSY);
+    assert_int_equal(http_server_open(&f->loop, &f->cfg, "localhost", 0, &s), ERR_INVALID);
+    assert_null(s);
+    assert_int_equal(http_server_open(&f->loop, &f->cfg, "::1", 0, &s), 0);
     http_server_close(s, on_closed, &other);
     assert_true(RUN_UNTIL(&f->loop, other.closed));
-    assert_int_equal(http_server_new(&f->loop, &f->cfg, &s), 0);
-    assert_int_equal(http_server_listen(s, "localhost", 0), ERR_INVALID);
-    http_server_close(s, NULL, &closed);
-    assert_int_equal(http_server_new(&f->loop, &f->cfg, &s), 0);
-    assert_int_equal(http_server_listen(s, "::1", 0), 0);
-    http_server_close(s, NULL, &closed);
 }
 
 static void urls(void **state)

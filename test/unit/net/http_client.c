@@ -368,8 +368,7 @@ static void against_our_own_server(void **state)
     struct http_call c[N];
     struct buf big = { 0 };
     memset(buf_reserve(&big, BIG), 'b', BIG);
-    assert_int_equal(http_server_new(&f->loop, &cfg, &server), 0);
-    assert_int_equal(http_server_listen(server, "::1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &cfg, "::1", 0, &server), 0);
     for (int round = 0; round < 3; round++) {
         for (unsigned i = 0; i < N; i++) {
             c[i] = call_to(f, &r[i], i % 2 ? "PUT" : "POST", "/echo");

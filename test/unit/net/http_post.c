@@ -43,8 +43,7 @@ static void set_up_with(struct fixture *f, struct tls *serves, struct tls *trust
 {
     uv_loop_init(&f->loop);
     struct http_server_config c = { .tls = serves, .on_request = on_request, .on_abandoned = on_abandoned, .arg = f };
-    assert_int_equal(http_server_new(&f->loop, &c, &f->server), 0);
-    assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &c, "127.0.0.1", 0, &f->server), 0);
     f->poster = http_poster_new(&f->loop, trusts);
 }
 

@@ -66,8 +66,7 @@ static struct fixture *start(bool allow_plain)
     f->trusts = settings(&(struct tls_config){ .ca_file = ca.cert_file, .verify_server = true });
     f->hosts = (struct http_hosts){ .limit = { 100, SIZE_MAX, SIZE_MAX }, .share = { 100, SIZE_MAX, SIZE_MAX } };
     struct http_server_config c = { .tls = f->serves, .hosts = &f->hosts, .on_request = on_request, .arg = f };
-    assert_int_equal(http_server_new(&f->loop, &c, &f->server), 0);
-    assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &c, "127.0.0.1", 0, &f->server), 0);
     f->client = http_client_new(&f->loop);
     return f;
 }

@@ -76,8 +76,7 @@ static void start(struct fixture *f, struct http_server_config c)
     c.arg = f;
     *f = (struct fixture){ 0 };
     uv_loop_init(&f->loop);
-    assert_int_equal(http_server_new(&f->loop, &c, &f->server), 0);
-    assert_int_equal(http_server_listen(f->server, "127.0.0.1", 0), 0);
+    assert_int_equal(http_server_open(&f->loop, &c, "127.0.0.1", 0, &f->server), 0);
 }
 
 static void stop(struct fixture *f)
