@@ -158,7 +158,4 @@ void http_stream_abort(struct http_request *r);
 /* The client has closed its side of the connection. It may still read, or be gone, which only a write would show. */
 bool http_client_ended(const struct http_request *r);
 
-/* The reason phrase of a status code, such as "Not Found". */
-const char *http_status_text(int status);
-
 #endif

@@ -9,7 +9,7 @@
 /* A body up to this size is copied after its headers; a longer one is written from its own memory. */
 enum { COPIED_BODY_BYTES = 8 << 10 };
 
-const char *http_status_text(int status)
+static const char *http_status_text(int status)
 {
     static const char *const texts[600] = {
         [100] = "Continue",

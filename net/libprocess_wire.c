@@ -85,12 +85,11 @@ static enum lp_kind decode_path(struct str path, struct lp_message *m)
 enum lp_kind lp_decode(const struct http_request *r, struct lp_message *ret)
 {
     static const char agent[] = "libprocess/";
-    const uint32_t agent_n = sizeof(agent) - 1;
     struct str ua = http_request_header(r, "User-Agent"), from = http_request_header(r, "Libprocess-From");
-    bool by_agent = ua.n >= agent_n && !memcmp(ua.p, agent, agent_n);
+    bool by_agent = str_has_prefix(ua, agent);
     if (!str_eq(r->method, STR("POST")) || (!by_agent && !from.p)) return LP_NO_MESSAGE;
     *ret = (struct lp_message){ .wants_answer = from.p && !http_request_header(r, NO_ANSWER).p };
-    struct str pid = from.p ? from : (struct str){ ua.p + agent_n, ua.n - agent_n };
+    struct str pid = from.p ? from : str_skip(ua, strlen(agent));
     if (upid_parse(str_trim(pid), &ret->from)) ret->from = (struct upid){ .id = "" };
     return decode_path(r->path, ret);
 }

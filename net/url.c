@@ -3,7 +3,7 @@
 #include "core/base/err.h"
 #include "core/base/text.h"
 
-static int hex(char c)
+int hex_digit(char c)
 {
     if (c >= '0' && c <= '9') return c - '0';
     if (c >= 'a' && c <= 'f') return c - 'a' + 10;
@@ -21,7 +21,7 @@ int url_decode(struct str in, struct buf *out, bool plus)
     for (uint32_t i = 0; i < in.n; i++) {
         char c = in.p[i];
         if (c == '%') {
-            int hi = in.n - i > 2 ? hex(in.p[i + 1]) : -1, lo = hi < 0 ? -1 : hex(in.p[i + 2]);
+            int hi = in.n - i > 2 ? hex_digit(in.p[i + 1]) : -1, lo = hi < 0 ? -1 : hex_digit(in.p[i + 2]);
             if (lo < 0) {
                 out->len = before;
                 return ERR_MALFORMED;
@@ -54,8 +54,7 @@ void url_encode(struct str in, struct buf *out)
 {
     for (uint32_t i = 0; i < in.n; i++) {
         uint8_t c = (uint8_t)in.p[i];
-        bool plain = (c >= '0' && c <= '9') || ((c | 32) >= 'a' && (c | 32) <= 'z') || (c && strchr("-._~/", c));
-        if (plain)
+        if (char_is_alnum_or(in.p[i], "-._~/"))
             buf_addc(out, (char)c);
         else
             buf_addf(out, "%%%02X", c);

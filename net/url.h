@@ -5,6 +5,8 @@
 #include "core/base/arena.h"
 #include "core/base/buf.h"
 
+/* The value of a hexadecimal digit in either case, or -1. */
+int hex_digit(char c);
 /* Appends the percent-decoded text to out. plus: '+' stands for a blank, as in query strings. ERR_MALFORMED for an
  * invalid escape, and nothing is appended. */
 int url_decode(struct str in, struct buf *out, bool plus);

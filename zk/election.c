@@ -74,14 +74,7 @@ void zk_service_write(struct buf *out, const struct zk_endpoint *e, const char *
 /* The host becomes part of a Location header, so only harmless characters are allowed. */
 static bool is_host(const char *s)
 {
-    static const char extra[] = "-._:[]%";
-    size_t n = 0;
-    for (; s[n]; n++) {
-        char c = s[n];
-        bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-        if (!plain && !strchr(extra, c)) return false;
-    }
-    return n > 0 && n < sizeof(((struct zk_endpoint *)0)->host);
+    return str_is_alnum_or(str_c(s), "-._:[]%") && strlen(s) < sizeof(((struct zk_endpoint *)0)->host);
 }
 
 /* 0: there is no valid one. */

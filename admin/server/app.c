@@ -45,7 +45,7 @@ int64_t app_now_ms(void *arg)
     return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
 }
 
-uint64_t app_random_seed(void)
+static uint64_t app_random_seed(void)
 {
     uint64_t seed = 0;
     int rv = uv_random(NULL, NULL, &seed, sizeof(seed), 0, NULL);
@@ -70,7 +70,7 @@ const char *app_state_name(const struct app *a)
     return state_names[a->phase];
 }
 
-void app_enter(struct app *a, enum phase phase)
+static void app_enter(struct app *a, enum phase phase)
 {
     assert(phase > a->phase);
     struct stat *before = a->phase_stats[a->phase], *now = a->phase_stats[phase];

@@ -163,12 +163,10 @@ void app_free(struct app *a);
 
 /* Milliseconds since the epoch. Has the form of the modules' now_ms callbacks. */
 int64_t app_now_ms(void *arg);
-uint64_t app_random_seed(void);
 /* Aurora's name for the present phase. */
 const char *app_state_name(const struct app *a);
 /* Once per event-loop iteration. Returns whether metrics remain to be sampled. */
 bool app_continue_sampling(struct app *a);
-void app_enter(struct app *a, enum phase phase);
 void app_start_timer(struct app *a, enum app_timer t, uv_timer_cb cb, int64_t ms, int64_t repeat_ms);
 
 /* ---- steps.c ---- */

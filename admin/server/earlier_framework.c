@@ -60,8 +60,7 @@ static void read_in_pool(uv_work_t *work)
         const struct node *running = node_member(f, "TASK_RUNNING");
         if (!running || running->number < 1 || running->number > UINT32_MAX || !is_abandoned(e, f)) continue;
         e->next.tasks = (unsigned)running->number;
-        buf_reset(&e->next.id);
-        buf_addf(&e->next.id, "%.*s", STR_ARG(node_member(f, "id")->string));
+        buf_set(&e->next.id, node_member(f, "id")->string);
     }
     arena_release(&a);
 }
@@ -105,8 +104,7 @@ void earlier_framework_tick(struct earlier_framework *e, struct str own_id)
     if (e->is_asking || (e->ticks_left && --e->ticks_left)) return;
 
     e->is_asking = true;
-    buf_reset(&e->own_id);
-    buf_addf(&e->own_id, "%.*s", STR_ARG(own_id));
+    buf_set(&e->own_id, own_id);
     e->call = (struct http_call){ .data = e,
                                   .cb = on_response,
                                   .target = "/master/state-summary",

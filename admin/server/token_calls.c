@@ -35,9 +35,7 @@ static void respond_with_login(const struct app *a, struct rpc_call *call)
 static const char *environment_problem(const struct sched_config *c, const struct api_grant *g, struct arena *a)
 {
     if (g->kind == API_GRANT_KIND_PERMISSION || !g->value.p) return NULL;
-    struct str rest = g->value;
-    (void)str_cut(&rest, '/');
-    struct str environment = arena_str(a, str_cut(&rest, '/'));
+    struct str environment = arena_str(a, job_key_split(g->value).environment);
     if (!identifier_valid(environment) || c->environment_ok(environment, c->environment_arg)) return NULL;
     return arena_strf(a, "can match no job: %s is not an allowed environment. A pattern begins with the role",
                       environment.p)

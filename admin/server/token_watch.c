@@ -3,6 +3,7 @@
 #include "admin/api/auth/token_login.h"
 #include "admin/server/app.h"
 #include "admin/server/cluster/group_status.h"
+#include "core/base/order.h"
 #include "core/tokens/tokens.h"
 
 #include <stdio.h>
@@ -20,7 +21,7 @@ struct token_watch {
     struct app *app;
     char used[USES_PER_LOOK][LIMIT_TOKEN_NAME_BYTES + 1]; /* the names of tokens whose use is not stored yet */
     uint32_t n_used;
-    uint64_t *valid_ids; /* sorted */
+    uint64_t *valid_ids; /* sorted by compare_i64() */
     uint32_t n_valid, cap_valid;
 };
 
@@ -35,16 +36,10 @@ static bool is_current(void *watch)
 
 /* ---------------- open requests ---------------- */
 
-static int by_id(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static bool is_invalid(uint64_t id, void *watch)
 {
     const struct token_watch *w = watch;
-    return !w->n_valid || !bsearch(&id, w->valid_ids, w->n_valid, sizeof(id), by_id);
+    return !w->n_valid || !bsearch(&id, w->valid_ids, w->n_valid, sizeof(id), compare_i64);
 }
 
 static void list_valid_ids(struct token_watch *w)
@@ -58,7 +53,7 @@ static void list_valid_ids(struct token_watch *w)
         uint64_t id = auth_token_id(w->app->auth, e);
         if (id) w->valid_ids[w->n_valid++] = id;
     }
-    if (w->n_valid) qsort(w->valid_ids, w->n_valid, sizeof(*w->valid_ids), by_id);
+    if (w->n_valid) qsort(w->valid_ids, w->n_valid, sizeof(*w->valid_ids), compare_i64);
 }
 
 static void end_invalid_requests(struct token_watch *w)

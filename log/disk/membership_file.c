@@ -129,7 +129,6 @@ int membership_file_write(struct storage *s, const struct storage_batch *b)
     if (rc) return storage_failed(s, "writing the file membership", rc);
 
     witness_update_membership(s, c.sequence);
-    buf_reset(&s->membership);
-    buf_add_str(&s->membership, b->membership);
+    buf_set(&s->membership, b->membership);
     return 0;
 }

@@ -3,6 +3,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/base/order.h"
 #include "net/addr.h"
 #include "net/http_client.h"
 
@@ -182,11 +183,6 @@ uint64_t agents_tolerable_age_ms(const struct agents *a, struct str id)
     return agents_find(a, id) ? 5 * 60 * 1000 : 2000;
 }
 
-static int compare_id(const void *id, const void *agent)
-{
-    return str_cmp(*(const struct str *)id, ((const struct agent *)agent)->id);
-}
-
 const struct agent *agents_find(const struct agents *a, struct str id)
 {
     return a->closing ? NULL : agent_list_find(a->list, id);
@@ -207,7 +203,7 @@ const char *agents_why_unknown(const struct agents *a)
 
 const struct agent *agent_list_find(const struct agent_list *l, struct str id)
 {
-    return l && l->n ? bsearch(&id, l->v, l->n, sizeof(*l->v), compare_id) : NULL;
+    return l && l->n ? bsearch(&id, l->v, l->n, sizeof(*l->v), compare_str) : NULL;
 }
 
 struct agent_list *agents_hold(struct agents *a)

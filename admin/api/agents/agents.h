@@ -20,8 +20,8 @@ struct agent_attribute {
 };
 
 struct agent {
-    struct str id, host;
-    struct str ip; /* with a NUL at the end; unset: not known */
+    struct str id, host; /* id is first, for compare_str() */
+    struct str ip;       /* with a NUL at the end; unset: not known */
     uint16_t port;
     bool active;           /* it answers the master */
     uint32_t version;      /* mesos_version_parse() */

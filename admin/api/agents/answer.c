@@ -7,6 +7,7 @@
 #include "core/json/write.h"
 #include "core/launch/output_gap.h"
 #include "core/launch/sandbox.h"
+#include "net/url.h"
 
 #include <cjson/cJSON.h>
 #include <ctype.h>
@@ -29,13 +30,6 @@ static bool take(struct scan *s, char c)
     if (s->p == s->end || *s->p != c) return false;
     s->p++;
     return true;
-}
-
-static int hex_digit(char c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *at = c ? strchr(digits, c >= 'A' && c <= 'F' ? c + 32 : c) : NULL;
-    return at ? (int)(at - digits) : -1;
 }
 
 /* Mesos writes bytes either as they are or as \u00XX, which then stands for one byte. */

@@ -2,6 +2,7 @@
 #include "admin/api/agents/agents.h"
 #include "admin/api/agents/json.h"
 #include "core/base/alloc.h"
+#include "core/base/order.h"
 #include "core/base/text.h"
 #include "core/launch/agent_facts.h"
 
@@ -93,17 +94,12 @@ static int on_agents(struct jsonin *in, struct str name, void *list)
     return str_eq(name, STR("slaves")) ? json_each_element(in, on_agent, list) : jsonin_skip(in);
 }
 
-static int by_id(const void *a, const void *b)
-{
-    return str_cmp(((const struct agent *)a)->id, ((const struct agent *)b)->id);
-}
-
 int agent_list_read(struct str json, struct agent_list *ret)
 {
     struct jsonin in = { .p = (const uint8_t *)json.p, .end = (const uint8_t *)json.p + json.n, .a = &ret->arena };
     int err = json_each_member(&in, on_agents, ret);
     if (!err) err = jsonin_end(&in);
-    if (!err && ret->n) qsort(ret->v, ret->n, sizeof(*ret->v), by_id);
+    if (!err && ret->n) qsort(ret->v, ret->n, sizeof(*ret->v), compare_str);
     return err;
 }
 

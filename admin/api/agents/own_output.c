@@ -134,8 +134,7 @@ bool own_tail_prepend(struct own_tail *t, struct str piece, int64_t offset, uint
         t->from += (int64_t)(joined.len - kept.n);
         while (t->from < offset + piece.n && piece.p[t->from - offset - 1] != '\n') t->from++;
     }
-    buf_reset(&t->text);
-    buf_add_str(&t->text, kept);
+    buf_set(&t->text, kept);
     buf_release(&joined);
     return is_full || offset <= t->kept_from;
 }

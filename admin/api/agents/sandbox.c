@@ -125,8 +125,7 @@ static void find_agent(void *reader)
         fail(r, 502, agents_why_unknown(r->s->agents));
         return;
     }
-    buf_reset(&r->ip);
-    buf_add_str(&r->ip, a->ip);
+    buf_set(&r->ip, a->ip);
     r->call.port = a->port;
     ask(r);
 }
@@ -476,8 +475,7 @@ static void on_mark(struct reader *r, struct str mark)
 
 static void on_piece(struct reader *r, struct str piece)
 {
-    buf_reset(&r->piece);
-    buf_add_str(&r->piece, piece);
+    buf_set(&r->piece, piece);
 
     /* A tail says how much is gone, however far back that is. */
     bool reports_gap = r->tail && !r->n_tail_pieces && r->size > OUTPUT_HEAD_BYTES;

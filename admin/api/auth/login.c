@@ -154,15 +154,10 @@ bool login_begin(struct auth *a, struct str authorization, struct login *l)
     return a->kerberos ? begin_negotiate(a, authorization, l) : begin_basic(a, authorization, l);
 }
 
-static struct str text_of(struct buf *b)
-{
-    return (struct str){ buf_cstr(b), (uint32_t)b->len };
-}
-
 void login_work(struct login *l)
 {
     if (l->kerberos)
-        l->matches = kerberos_accept(l->kerberos, text_of(&l->text), &l->principal, &l->error) == 0;
+        l->matches = kerberos_accept(l->kerberos, buf_str(&l->text), &l->principal, &l->error) == 0;
     else
         l->matches = matcher_matches(&l->matcher, stored_of(l), l->password);
 }
@@ -170,7 +165,7 @@ void login_work(struct login *l)
 /* A user whose password is not of a bundle gains no second one. */
 static bool has_rotating_password(struct auth *a, const struct login *l)
 {
-    for (struct str lines = text_of(&a->rotating_passwords); lines.n;) {
+    for (struct str lines = buf_str(&a->rotating_passwords); lines.n;) {
         struct str second = str_cut(&lines, '\n'), first = str_cut(&second, ' ');
         if (!first.n || !second.n) continue;
         if (str_eq(stored_of(l), first)) return matcher_matches(&l->matcher, second, l->password);
@@ -193,7 +188,7 @@ static void end_basic(struct auth *a, struct login *l)
 void login_end(struct auth *a, struct login *l)
 {
     /* A principal that has the name of a token would get its grants. */
-    if (l->kerberos && l->matches && auth_subject(a, text_of(&l->principal)).token) {
+    if (l->kerberos && l->matches && auth_subject(a, buf_str(&l->principal)).token) {
         buf_adds(&l->error, "A token has the name of this principal. Add the user to shiro.ini, or revoke the token.");
         l->matches = false;
     }
@@ -202,7 +197,7 @@ void login_end(struct auth *a, struct login *l)
     if (!l->kerberos)
         end_basic(a, l);
     else if (l->matches)
-        l->user = text_of(&l->principal);
+        l->user = buf_str(&l->principal);
 }
 
 void login_release(struct login *l)

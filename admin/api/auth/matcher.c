@@ -3,12 +3,12 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "net/url.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include <assert.h>
-#include <ctype.h>
 
 #define SHIRO1 "$shiro1$"
 #define PACKAGE "org.apache.shiro.authc.credential."
@@ -45,9 +45,7 @@ int matcher_find(struct str class_name, struct matcher *ret)
                     { "Sha256CredentialsMatcher", { MATCH_DIGEST, "SHA-256" } },
                     { "Sha384CredentialsMatcher", { MATCH_DIGEST, "SHA-384" } },
                     { "Sha512CredentialsMatcher", { MATCH_DIGEST, "SHA-512" } } };
-    struct str package = STR(PACKAGE);
-    if (class_name.n > package.n && memcmp(class_name.p, package.p, package.n) == 0)
-        class_name = (struct str){ class_name.p + package.n, class_name.n - package.n };
+    if (str_has_prefix(class_name, PACKAGE)) class_name = str_skip(class_name, strlen(PACKAGE));
     for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++) {
         if (!str_eq(class_name, str_c(classes[i].name))) continue;
         *ret = classes[i].matcher;
@@ -62,9 +60,9 @@ static bool read_hex(struct str hex, uint8_t *to, uint32_t n)
 {
     if (hex.n != 2 * n) return false;
     for (uint32_t i = 0; i < hex.n; i++) {
-        char c = hex.p[i];
-        if (!isxdigit((unsigned char)c)) return false;
-        to[i / 2] = (uint8_t)(to[i / 2] << 4 | (c <= '9' ? c - '0' : (c | 0x20) - 'a' + 10));
+        int digit = hex_digit(hex.p[i]);
+        if (digit < 0) return false;
+        to[i / 2] = (uint8_t)(to[i / 2] << 4 | digit);
     }
     return true;
 }
@@ -72,9 +70,8 @@ static bool read_hex(struct str hex, uint8_t *to, uint32_t n)
 /* The salt is decoded into `room`, of LIMIT_PASSWORD_BYTES. */
 static bool read_salted(struct str stored, struct hash *ret, char *room)
 {
-    struct str mark = STR(SHIRO1);
-    if (stored.n < mark.n || stored.n > LIMIT_PASSWORD_BYTES || memcmp(stored.p, mark.p, mark.n) != 0) return false;
-    struct str rest = { stored.p + mark.n, stored.n - mark.n };
+    if (stored.n > LIMIT_PASSWORD_BYTES || !str_has_prefix(stored, SHIRO1)) return false;
+    struct str rest = str_skip(stored, strlen(SHIRO1));
     ret->digest = digest_named(str_cut(&rest, '$'));
     int64_t rounds;
     if (!ret->digest || !text_parse_i64(str_cut(&rest, '$'), &rounds) || rounds < 1 || rounds > LIMIT_PASSWORD_ROUNDS)

@@ -51,11 +51,8 @@ void event_id_write(struct event_id id, struct buf *out)
 
 bool event_id_parse(struct str text, struct event_id *ret)
 {
-    const char *dot = text.n ? memchr(text.p, '.', text.n) : NULL;
-    if (!dot) return false;
-    struct str left = { text.p, (uint32_t)(dot - text.p) }, right = { dot + 1, text.n - left.n - 1 };
     int64_t position, index;
-    if (!text_parse_i64(left, &position) || !text_parse_i64(right, &index)) return false;
+    if (!text.n || !text_parse_i64(str_cut(&text, '.'), &position) || !text_parse_i64(text, &index)) return false;
     if (position < 0 || index < 0 || index > UINT32_MAX) return false;
     *ret = (struct event_id){ (uint64_t)position, (uint32_t)index };
     return true;

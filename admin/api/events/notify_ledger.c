@@ -1,6 +1,7 @@
 #include "admin/api/events/notify_ledger.h"
 
 #include "core/base/limits.h"
+#include "core/base/order.h"
 #include "core/placement/agents/agent_roster.h"
 
 #include <assert.h>
@@ -18,9 +19,7 @@ enum {
 
 static int64_t clamp(int64_t value, int64_t least, int64_t most)
 {
-    if (value < least) return least;
-    if (value > most) return most;
-    return value;
+    return max_i64(least, min_i64(value, most));
 }
 
 static void copy_problem(struct ledger_entry *e, const struct problem *p)

@@ -53,8 +53,7 @@ bool elsewhere_is(const struct lead *lead, struct str origin)
     if (!lead || !origin.n) return false;
     struct buf origins = { 0 };
     add_origins(lead, lead_others(lead)->n, false, &origins);
-    bool found = false;
-    for (struct str rest = str_c(buf_cstr(&origins)); rest.n && !found;) found = str_eq(str_cut(&rest, ' '), origin);
+    bool found = str_list_has(buf_str(&origins), ' ', origin);
     buf_release(&origins);
     return found;
 }

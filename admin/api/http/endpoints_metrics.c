@@ -5,13 +5,7 @@
 #include "core/store/image.h"
 #include "core/store/task.h"
 
-/* What metadata is called in a label, where only [a-zA-Z0-9_] may occur. */
-static char label_character(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ? c : '_';
-}
-
-/* A label has one value: the first one, if keys are equal. */
+/* Only [a-zA-Z0-9_] may occur in a label. It has one value: the first one, if keys are equal. */
 static void write_metadata(const struct api_task_config *c, struct buf *out)
 {
     struct arena scratch = { 0 };
@@ -19,7 +13,7 @@ static void write_metadata(const struct api_task_config *c, struct buf *out)
     for (uint32_t i = 0; i < c->n_metadata; i++) {
         struct str key = c->metadata[i].key;
         char *name = arena_alloc(&scratch, key.n);
-        for (uint32_t k = 0; k < key.n; k++) name[k] = label_character(key.p[k]);
+        for (uint32_t k = 0; k < key.n; k++) name[k] = char_is_alnum_or(key.p[k], "") ? key.p[k] : '_';
         struct str label = { name, key.n };
         if (map_find(&seen, label)) continue;
         map_add(&seen, ARENA_NEW(&scratch, struct map_link), label);

@@ -8,6 +8,7 @@
 #include "admin/server/cluster/peers.h"
 #include "admin/server/config/settings.h"
 #include "core/base/limits.h"
+#include "core/base/order.h"
 #include "core/base/text.h"
 #include "core/placement/placement.h"
 #include "core/placement/queue/pending_groups.h"
@@ -66,8 +67,7 @@ static void take_most(int64_t amount, int64_t *most, struct str host, struct buf
 {
     if (amount <= *most) return;
     *most = amount;
-    buf_reset(ret_host);
-    buf_add_str(ret_host, host);
+    buf_set(ret_host, host);
 }
 
 /* Whether tasks may be placed there. */
@@ -289,7 +289,7 @@ struct overview {
 
 /* The tasks that an agent has. */
 struct load {
-    struct str id, host;
+    struct str id, host;       /* id is first, for compare_str() */
     const struct agent *agent; /* NULL: the master does not know it any more */
     struct usage used;
     uint32_t tasks;
@@ -300,15 +300,10 @@ struct loads {
     uint32_t n, cap;
 };
 
-static int by_agent(const void *a, const void *b)
-{
-    return str_cmp(((const struct load *)a)->id, ((const struct load *)b)->id);
-}
-
 /* Leaves one load for each agent, sorted by id. */
 static void merge_loads(struct loads *l)
 {
-    if (l->n) qsort(l->v, l->n, sizeof(*l->v), by_agent);
+    if (l->n) qsort(l->v, l->n, sizeof(*l->v), compare_str);
     uint32_t n = 0;
     for (uint32_t i = 0; i < l->n; i++) {
         struct load *to = n ? &l->v[n - 1] : NULL, from = l->v[i];

@@ -28,9 +28,7 @@ static void refuse(struct page *p, int status, const char *why)
 static bool is_inside(struct str path)
 {
     if (path.n > LIMIT_SANDBOX_PATH_BYTES || (path.n && (*path.p == '/' || memchr(path.p, 0, path.n)))) return false;
-    while (path.n)
-        if (str_eq(str_cut(&path, '/'), STR(".."))) return false;
-    return true;
+    return !str_list_has(path, '/', STR(".."));
 }
 
 /* Agents respond alike for a file that never existed and for one that they have removed. */
@@ -242,10 +240,7 @@ static void add_instances(const struct page *p, const struct job *j, int64_t num
 void page_job_usage(struct page *p)
 {
     struct usage_query q = { .client = auth_client(p->site->c.auth, p->request) };
-    struct str text = query_value(p->request->query, "job", &q.arena);
-    struct api_job_key key = { .role = str_cut(&text, '/') };
-    key.environment = str_cut(&text, '/');
-    key.name = text;
+    struct api_job_key key = job_key_split(query_value(p->request->query, "job", &q.arena));
 
     const struct job *j = job_key_valid(&key) ? store_job(sched_store(p->view->sched), &key) : NULL;
     if (!j) {

@@ -60,11 +60,7 @@ void page_dump_task(struct page *p)
 
 void page_dump_cron(struct page *p)
 {
-    struct str path = p->rest;
-    struct api_job_key key = { 0 };
-    key.role = str_cut(&path, '/');
-    key.environment = str_cut(&path, '/');
-    key.name = path;
+    struct api_job_key key = job_key_split(p->rest);
     if (!job_key_valid(&key)) {
         page_refuse(p, 500, "Invalid job key\n"); /* the status is Aurora's */
         return;

@@ -42,9 +42,8 @@ static bool is(struct str s, const char *word)
 
 static bool cut_prefix(struct str *s, const char *prefix)
 {
-    uint32_t n = (uint32_t)strlen(prefix);
-    if (s->n < n || memcmp(s->p, prefix, n) != 0) return false;
-    *s = (struct str){ s->p + n, s->n - n };
+    if (!str_has_prefix(*s, prefix)) return false;
+    *s = str_skip(*s, (uint32_t)strlen(prefix));
     return true;
 }
 

@@ -17,7 +17,8 @@ struct params {
     struct arena arena;
 };
 
-bool query_is_option(struct str name)
+/* Whether the name means something else in every call, and is skipped here. */
+static bool query_is_option(struct str name)
 {
     return str_eq(name, STR("dryRun")) || str_eq(name, STR("revision")) || str_eq(name, STR("stale")) ||
            str_eq(name, STR("consent"));

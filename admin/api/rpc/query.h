@@ -12,8 +12,6 @@
 
 #include "core/thrift/thrift.h"
 
-/* Whether the name means something else in every call, and is skipped here. */
-bool query_is_option(struct str name);
 /* The struct whose members are the parameters. */
 const struct tdesc *query_subject(const struct tdesc *args);
 /* Appends the body that a POST would have. ERR_INVALID, with the reason in `why`, for parameters that the method does

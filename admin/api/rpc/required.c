@@ -4,9 +4,7 @@
 
 static bool is_optional(const struct method *m, const char *argument)
 {
-    for (struct str rest = str_c(m->optional); rest.n;)
-        if (str_eq(str_cut(&rest, ' '), str_c(argument))) return true;
-    return strcmp(argument, "message") == 0;
+    return str_list_has(str_c(m->optional), ' ', str_c(argument)) || strcmp(argument, "message") == 0;
 }
 
 static bool is_key(const struct tdesc *d)

@@ -3,6 +3,7 @@
 #include "admin/server/backup/compression.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/base/order.h"
 #include "log/entry/backup.h"
 #include "net/file_draft.h"
 
@@ -143,11 +144,6 @@ int backup_write_compressed(const char *dir, const char *name, const atomic_bool
 
 /* ---------------- listing ---------------- */
 
-static int by_name(const void *a, const void *b)
-{
-    return str_cmp(*(const struct str *)a, *(const struct str *)b);
-}
-
 struct str backup_name_of_file(struct str file)
 {
     uint32_t n = strlen(COMPRESSED_SUFFIX);
@@ -169,7 +165,7 @@ static int read_names(DIR *d, struct str **ret, uint32_t *ret_n, struct arena *a
         ARRAY_GROW(v, n + 1, cap);
         v[n++] = arena_str(a, backup_name_of_file(str_c(e->d_name)));
     }
-    if (n > 1) qsort(v, n, sizeof(*v), by_name);
+    if (n > 1) qsort(v, n, sizeof(*v), compare_str);
     *ret = ARENA_ARRAY(a, struct str, n);
     *ret_n = 0;
     for (uint32_t i = 0; i < n; i++)

@@ -5,9 +5,7 @@
 
 static void add_key(struct str id, struct str ids[LIMIT_SECRET_KEYS], uint32_t *n)
 {
-    uint32_t i = 0;
-    while (i < *n && !str_eq(ids[i], id)) i++;
-    if (i == *n && i < LIMIT_SECRET_KEYS) ids[(*n)++] = id;
+    if (*n < LIMIT_SECRET_KEYS && !strs_contain(ids, *n, id)) ids[(*n)++] = id;
 }
 
 uint32_t backup_secrets_keys(const struct store *backup, struct str ids[LIMIT_SECRET_KEYS])

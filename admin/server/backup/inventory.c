@@ -1,12 +1,13 @@
 #include "admin/server/backup/inventory.h"
 
+#include "core/base/order.h"
 #include "core/json/write.h"
 #include "core/thrift/job_key.h"
 
 #include <stdlib.h>
 
 struct item {
-    struct str name;   /* unique within its kind; unset: the row is not of this kind */
+    struct str name;   /* first, for compare_str(); unique within its kind; unset: the row is not of this kind */
     const void *value; /* what is compared */
 };
 
@@ -95,11 +96,6 @@ static const struct kind {
 };
 enum { KINDS = sizeof(kinds) / sizeof(*kinds) };
 
-static int by_name(const void *x, const void *y)
-{
-    return str_cmp(((const struct item *)x)->name, ((const struct item *)y)->name);
-}
-
 static struct items list_items(const struct image *image, const struct kind *kind, struct arena *a)
 {
     struct items all = { .v = ARENA_ARRAY(a, struct item, image_count(image, kind->part)) };
@@ -108,7 +104,7 @@ static struct items list_items(const struct image *image, const struct kind *kin
         struct item item = kind->item_of(row, a);
         if (item.name.p) all.v[all.n++] = item;
     }
-    if (all.n) qsort(all.v, all.n, sizeof(*all.v), by_name);
+    if (all.n) qsort(all.v, all.n, sizeof(*all.v), compare_str);
     return all;
 }
 
@@ -134,7 +130,7 @@ static void add_difference(struct api_recovery_plan *plan, const char *kind, str
 static const struct item *find_item(struct items all, const struct item *wanted)
 {
     if (!all.n) return NULL;
-    return bsearch(wanted, all.v, all.n, sizeof(*all.v), by_name);
+    return bsearch(wanted, all.v, all.n, sizeof(*all.v), compare_str);
 }
 
 static void compare_kind(struct api_recovery_plan *plan, const struct kind *kind, struct items present,

@@ -187,7 +187,6 @@ static void delete_tasks(struct query *q)
     for (uint32_t i = 0; i < l.n; i++) remove.task_ids[i] = arena_str(q->a, l.v[i]->id);
     int err = store_apply(q->g->store, &(struct api_op){ .remove_tasks = &remove });
     assert(err == 0);
-    (void)err;
 }
 
 static bool restore_ok(struct query *q, const struct api_restore *restore)

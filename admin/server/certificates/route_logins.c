@@ -3,12 +3,10 @@
 #include "core/routes/passwords.h"
 #include "core/status/problems.h"
 #include "core/store/secret_records.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/route_login.h"
 #include "core/thrift/task_routes.h"
-
-#include <openssl/evp.h>
-#include <openssl/sha.h>
-#include <stdlib.h>
+#include "net/fingerprint.h"
 
 enum { MAX_LOGINS = 100, SALT_DIGITS = 16, ROUTES_PER_LOOK = 100 };
 
@@ -17,19 +15,6 @@ struct logins {
     struct str lines[MAX_LOGINS];
     uint32_t n, n_ignored;
 };
-
-static struct str sha256_text(struct str text, struct arena *a)
-{
-    uint8_t digest[SHA256_DIGEST_LENGTH];
-    if (!EVP_Digest(text.p, text.n, digest, NULL, EVP_sha256(), NULL)) abort();
-
-    char hex[2 * sizeof(digest)];
-    for (size_t i = 0; i < sizeof(digest); i++) {
-        hex[2 * i] = "0123456789abcdef"[digest[i] >> 4];
-        hex[2 * i + 1] = "0123456789abcdef"[digest[i] & 0xf];
-    }
-    return arena_str(a, (struct str){ hex, sizeof(hex) });
-}
 
 static struct logins read_logins(const struct store *store, const struct secret_keys *keys,
                                  const struct api_job_key *job, struct str name, struct arena *a)
@@ -52,11 +37,7 @@ static struct logins read_logins(const struct store *store, const struct secret_
 void route_logins_fill(const struct store *store, const struct secret_keys *keys, struct api_route_logins *logins,
                        struct arena *a)
 {
-    struct str rest = logins->job;
-    struct api_job_key job = { .role = str_cut(&rest, '/') };
-    job.environment = str_cut(&rest, '/');
-    job.name = rest;
-
+    struct api_job_key job = job_key_split(logins->job);
     struct str name = logins->secret;
     struct api_job_key owner = password_secret_owner(&job, &name);
 
@@ -64,12 +45,14 @@ void route_logins_fill(const struct store *store, const struct secret_keys *keys
     struct logins all = read_logins(store, keys, &owner, name, &scratch);
     if (all.stored) {
         /* The ciphertext has a random nonce, so each value that is set gets another salt. */
-        logins->salt = arena_strf(a, "%.*s", SALT_DIGITS, sha256_text(all.stored->ciphertext, &scratch).p);
+        logins->salt = arena_strf(a, "%.*s", SALT_DIGITS, fingerprint_of_bytes(all.stored->ciphertext).hex);
         THRIFT_SET(logins, hashes, ARENA_ARRAY(a, struct str, all.n));
     }
-    for (uint32_t i = 0; i < all.n; i++)
-        logins->hashes[logins->n_hashes++] =
-            sha256_text(arena_strf(&scratch, "%s%.*s", logins->salt.p, STR_ARG(all.lines[i])), a);
+    for (uint32_t i = 0; i < all.n; i++) {
+        struct fingerprint hash =
+            fingerprint_of_bytes(arena_strf(&scratch, "%s%.*s", logins->salt.p, STR_ARG(all.lines[i])));
+        logins->hashes[logins->n_hashes++] = arena_str(a, str_c(hash.hex));
+    }
     arena_release(&scratch);
 }
 

@@ -121,11 +121,8 @@ static void set_job_rules(struct sched_config *c, const struct flags *f)
 {
     uint32_t n;
     const struct str *types = flag_list(f, FLAG_allowed_container_types, &n);
-    c->allow_docker = c->allow_mesos = false;
-    for (uint32_t i = 0; i < n; i++) {
-        c->allow_docker |= str_eq(types[i], STR("DOCKER"));
-        c->allow_mesos |= str_eq(types[i], STR("MESOS"));
-    }
+    c->allow_docker = strs_contain(types, n, STR("DOCKER"));
+    c->allow_mesos = strs_contain(types, n, STR("MESOS"));
     c->creation_disabled = !flag_bool(f, FLAG_enable_job_creation);
     c->updates_disabled = !flag_bool(f, FLAG_enable_job_updates);
     c->partition_aware = flag_bool(f, FLAG_partition_aware);
@@ -141,9 +138,8 @@ static void set_docker_parameters(struct settings *s, const struct flags *f)
     const struct str *v = flag_list(f, FLAG_default_docker_parameters, &n);
     struct api_docker_parameter *out = ARENA_ARRAY(&s->arena, struct api_docker_parameter, n);
     for (uint32_t i = 0; i < n; i++) {
-        uint32_t eq = (uint32_t)((const char *)memchr(v[i].p, '=', v[i].n) - v[i].p);
-        out[i].name = arena_str(&s->arena, (struct str){ v[i].p, eq });
-        out[i].value = (struct str){ v[i].p + eq + 1, v[i].n - eq - 1 };
+        out[i].value = v[i];
+        out[i].name = arena_str(&s->arena, str_cut(&out[i].value, '='));
     }
     s->sched.default_docker_parameters = out;
     s->sched.n_default_docker_parameters = n;

@@ -15,11 +15,6 @@
 
 enum { STATE_POLL_MS = 20 };
 
-static struct str text_of(struct buf *b)
-{
-    return (struct str){ buf_cstr(b), (uint32_t)b->len };
-}
-
 /* NULL if the text is no object with this field. */
 static const struct node *json_field(struct str text, const char *name, struct arena *a)
 {
@@ -30,13 +25,6 @@ static const struct node *json_field(struct str text, const char *name, struct a
 
 /* ---------------- the repository ---------------- */
 
-static bool has_existed(const struct offsite_work *w, struct str location)
-{
-    for (uint32_t i = 0; i < w->n_names; i++)
-        if (str_eq(w->names[i], location)) return true;
-    return false;
-}
-
 /* `cat` takes a lock, which proves that the repository can be written. */
 static const char *open_repository(struct offsite_run *run, struct restic *r, struct buf *out)
 {
@@ -45,7 +33,7 @@ static const char *open_repository(struct offsite_run *run, struct restic *r, st
         if (r->child.was_stopped || !strstr(r->messages.p, "Is there a repository")) return r->error.p;
 
         /* A new repository in the place of a lost one would hide the loss. */
-        if (has_existed(run->work, r->file.location))
+        if (strs_contain(run->work->names, run->work->n_names, r->file.location))
             return arena_strf(r->arena, "the repository is unreachable or gone, and is not created again (%s)",
                               r->error.p)
                 .p;
@@ -53,7 +41,7 @@ static const char *open_repository(struct offsite_run *run, struct restic *r, st
         if (!restic_run(r, RESTIC_ARGS("init"), out) || !restic_run(r, read_config, out)) return r->error.p;
     }
 
-    const struct node *id = json_field(text_of(out), "id", r->arena);
+    const struct node *id = json_field(buf_str(out), "id", r->arena);
     if (!id || !id->string.n) return "restic has not shown the repository's id";
     run->result.repository_id = id->string;
     run->result.location = r->file.location;
@@ -64,14 +52,14 @@ static const char *list_copies(struct offsite_run *run, struct restic *r, struct
 {
     const char *tags = layout_tags(run->work, r->arena);
     if (!restic_run(r, RESTIC_ARGS("snapshots", "--no-lock", "--json", "--tag", tags), out)) return r->error.p;
-    if (!layout_read_copies(text_of(out), &run->lineage, &run->result.list, &run->result.rival, r->arena))
+    if (!layout_read_copies(buf_str(out), &run->lineage, &run->result.list, &run->result.rival, r->arena))
         return "restic's list is unreadable";
 
     /* The tag of a dump was written before its size was known. Keep that estimate if the sizes cannot be read. */
     if (!strstr(buf_cstr(out), "\"dump=1\"")) return NULL;
     tags = arena_strf(r->arena, "%s,dump=1", tags).p;
     if (restic_run(r, RESTIC_ARGS("find", "--no-lock", "--json", "--tag", tags, "*.tar"), out))
-        layout_read_sizes(text_of(out), &run->result.list);
+        layout_read_sizes(buf_str(out), &run->result.list);
     return NULL;
 }
 
@@ -212,7 +200,7 @@ static const char *announce_size(struct offsite_run *run, struct restic *r, stru
     if (!restic_run(r, RESTIC_ARGS("ls", "--no-lock", "--json", run->work->copy_id.p), out)) return r->error.p;
 
     /* The first line describes the snapshot. */
-    struct str rest = text_of(out);
+    struct str rest = buf_str(out);
     run->handover.volume_bytes = layout_read_volume_bytes(str_cut(&rest, '\n'), r->arena);
     while (rest.n) {
         const struct node *size = json_field(str_cut(&rest, '\n'), "size", r->arena);
@@ -229,8 +217,7 @@ static void withhold_tail(struct buf *piece, struct buf *held)
     size_t n = held->len > DUMP_TAIL_BYTES ? held->len - DUMP_TAIL_BYTES : 0;
     buf_reset(piece);
     buf_add(piece, held->data, n);
-    memmove(held->data, held->data + n, held->len - n);
-    held->len -= n;
+    buf_consume(held, n);
 }
 
 /* Without the cache, a verification reads all that a new machine would need. */

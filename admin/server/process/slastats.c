@@ -106,11 +106,9 @@ static void on_interval(uv_timer_t *t)
 unsigned slastats_categories(const struct str *names, uint32_t n)
 {
     unsigned set = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        if (str_eq(names[i], STR("JOB_UPTIMES"))) set |= SLA_JOB_UPTIMES;
-        if (str_eq(names[i], STR("PLATFORM_UPTIME"))) set |= SLA_PLATFORM_UPTIME;
-        if (str_eq(names[i], STR("MEDIANS"))) set |= SLA_MEDIANS;
-    }
+    if (strs_contain(names, n, STR("JOB_UPTIMES"))) set |= SLA_JOB_UPTIMES;
+    if (strs_contain(names, n, STR("PLATFORM_UPTIME"))) set |= SLA_PLATFORM_UPTIME;
+    if (strs_contain(names, n, STR("MEDIANS"))) set |= SLA_MEDIANS;
     return set;
 }
 

@@ -1,6 +1,7 @@
 #include "admin/server/usage/files.h"
 
 #include "core/status/problems.h"
+#include "net/fingerprint.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -11,7 +12,6 @@
 #include <libdeflate.h>
 #include <limits.h>
 #include <math.h>
-#include <openssl/sha.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -42,7 +42,8 @@ static_assert(sizeof(MAGIC) + USAGE_KEY_BYTES <= TRUE_PEAKS_OFFSET, "a NUL follo
 
 /* ---------------- rows ---------------- */
 
-uint16_t usage_problem_code(uint32_t kind)
+/* What a file stores in place of an enum problem_kind, whose numbers change between releases. */
+static uint16_t usage_problem_code(uint32_t kind)
 {
     const char *name = problem_kinds[kind].name;
     return (uint16_t)libdeflate_crc32(0, name, strlen(name));
@@ -178,10 +179,7 @@ static void find_directories(const char *directory, struct directories *ret)
 /* A key may be too long for a name, and a host may have any character. */
 static void write_name(struct str key, char name[static NAME_SIZE])
 {
-    uint8_t digest[SHA256_DIGEST_LENGTH];
-    SHA256((const uint8_t *)key.p, key.n, digest);
-    for (size_t i = 0; i < USAGE_NAME_DIGITS / 2; i++) (void)snprintf(name + 2 * i, 3, "%02x", digest[i]);
-    memcpy(name + USAGE_NAME_DIGITS, SUFFIX, sizeof(SUFFIX));
+    (void)snprintf(name, NAME_SIZE, "%.*s" SUFFIX, USAGE_NAME_DIGITS, fingerprint_of_bytes(key).hex);
 }
 
 static const char *path_of(const char *directory, struct str key, char path[static PATH_MAX])

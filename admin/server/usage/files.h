@@ -35,7 +35,4 @@ bool usage_file_next(const char *directory, char name[static USAGE_NAME_DIGITS],
 /* Puts such a file into the mirror of a replica, and returns its key, which points into it. Unset on failure. */
 struct str usage_file_mirror(const char *directory, uint64_t replica, struct str file);
 
-/* What a file stores in place of an enum problem_kind, whose numbers change between releases. */
-uint16_t usage_problem_code(uint32_t kind);
-
 #endif

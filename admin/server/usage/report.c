@@ -1,6 +1,7 @@
 #include "admin/server/usage/report.h"
 
 #include "admin/server/usage/files.h"
+#include "core/base/order.h"
 #include "core/status/problems.h"
 #include "core/thrift/job_key.h"
 
@@ -10,7 +11,7 @@
 #define DAY_MS ((int64_t)USAGE_INTERVALS_PER_DAY * USAGE_INTERVAL_MS)
 
 struct wanted_series {
-    struct str key;
+    struct str key; /* first, for compare_str() */
     bool has_present;
     struct usage_row present;
 };
@@ -235,11 +236,6 @@ static void find_gaps(struct reading *x, const char *directory)
     r->result.n_gaps = list_gaps(x, r->result.gaps);
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return str_cmp(((const struct wanted_series *)a)->key, ((const struct wanted_series *)b)->key);
-}
-
 void report_read(struct usage_report *r, const char *directory, const atomic_bool *is_stopping)
 {
     int64_t n_steps = r->key.p ? (r->end - r->first) / r->step + 2 : 0;
@@ -247,7 +243,7 @@ void report_read(struct usage_report *r, const char *directory, const atomic_boo
     THRIFT_SET(&r->result, jobs, ARENA_ARRAY(&r->arena, struct api_job_usage, r->n_series));
     THRIFT_SET(&r->result, rows, ARENA_ARRAY(&r->arena, struct api_usage_row, (size_t)n_steps));
 
-    if (r->n_series) qsort(r->series, r->n_series, sizeof(*r->series), compare_keys);
+    if (r->n_series) qsort(r->series, r->n_series, sizeof(*r->series), compare_str);
     for (uint32_t i = 0; i < r->n_series && !*is_stopping; i++) read_series(&x, directory, &r->series[i]);
 
     for (int64_t i = 0; i < n_steps; i++)
