@@ -100,12 +100,15 @@ void lp_link(struct lp_process *p, const struct upid *peer);
 /* The same, but always opens a new connection. The old one is closed without a call of on_exited. */
 void lp_relink(struct lp_process *p, const struct upid *peer);
 
-/* Handles HTTP requests that are not messages. By default they get 404. Any request of a web page gets 403. */
+/* For HTTP requests that are not messages; see http_server_config. The last two functions may be NULL. */
 struct http_request;
-void libprocess_on_http(struct libprocess *lp, void (*fn)(struct http_request *r, void *arg), void *arg);
-/* Needed if such requests are answered later: see http_server_config.on_abandoned. Gets the same arg. */
-void libprocess_on_http_abandoned(struct libprocess *lp, void (*fn)(struct http_request *r, void *arg));
-/* Needed for streamed responses: see http_server_config.on_drain. Gets the same arg. */
-void libprocess_on_http_drain(struct libprocess *lp, void (*fn)(struct http_request *r, void *arg));
+struct lp_http_handlers {
+    void (*on_request)(struct http_request *r, void *arg);
+    void (*on_abandoned)(struct http_request *r, void *arg);
+    void (*on_drain)(struct http_request *r, void *arg);
+    void *arg;
+};
+/* Without handlers, such requests get 404. Any request of a web page gets 403. */
+void libprocess_on_http(struct libprocess *lp, const struct lp_http_handlers *h);
 
 #endif

@@ -95,10 +95,7 @@ struct libprocess {
     unsigned n_local;
     size_t local_bytes;
     uint64_t next_serial;
-    void (*on_http)(struct http_request *r, void *arg);
-    void (*on_http_drain)(struct http_request *r, void *arg);
-    void (*on_http_abandoned)(struct http_request *r, void *arg);
-    void *on_http_arg;
+    struct lp_http_handlers http;
     struct stat *sent, *received, *unknown, *dropped, *exits;
     bool closing;
     void (*close_cb)(void *arg);

@@ -39,8 +39,8 @@ static void on_request(struct http_request *r, void *arg)
     /* A browser adds Origin to every POST. No web page has business here, whatever name it uses for this address. */
     if (http_request_header(r, "Origin").p)
         http_respond(r, 403, "text/plain; charset=utf-8", NULL, 0, NO_WEB_PAGES, strlen(NO_WEB_PAGES));
-    else if (kind == LP_NO_MESSAGE && lp->on_http)
-        lp->on_http(r, lp->on_http_arg);
+    else if (kind == LP_NO_MESSAGE && lp->http.on_request)
+        lp->http.on_request(r, lp->http.arg);
     else if (kind == LP_NO_MESSAGE)
         http_respond(r, 404, "text/plain; charset=utf-8", NULL, 0, "404 Not Found.", 14);
     else if (kind == LP_BAD_PATH)
@@ -58,29 +58,18 @@ static void on_request(struct http_request *r, void *arg)
 static void on_abandoned(struct http_request *r, void *arg)
 {
     struct libprocess *lp = arg;
-    if (lp->on_http_abandoned) lp->on_http_abandoned(r, lp->on_http_arg);
+    if (lp->http.on_abandoned) lp->http.on_abandoned(r, lp->http.arg);
 }
 
-void libprocess_on_http(struct libprocess *lp, void (*fn)(struct http_request *r, void *arg), void *arg)
+void libprocess_on_http(struct libprocess *lp, const struct lp_http_handlers *h)
 {
-    lp->on_http = fn;
-    lp->on_http_arg = arg;
-}
-
-void libprocess_on_http_abandoned(struct libprocess *lp, void (*fn)(struct http_request *r, void *arg))
-{
-    lp->on_http_abandoned = fn;
+    lp->http = *h;
 }
 
 static void on_drain(struct http_request *r, void *arg)
 {
     struct libprocess *lp = arg;
-    if (lp->on_http_drain) lp->on_http_drain(r, lp->on_http_arg);
-}
-
-void libprocess_on_http_drain(struct libprocess *lp, void (*fn)(struct http_request *r, void *arg))
-{
-    lp->on_http_drain = fn;
+    if (lp->http.on_drain) lp->http.on_drain(r, lp->http.arg);
 }
 
 int lp_receive_start(struct libprocess *lp)

@@ -532,8 +532,7 @@ int ports_open_libprocess(struct app *a, struct buf *err_text)
                  err_str(err));
         return err;
     }
-    libprocess_on_http(a->lp, on_libprocess_request, a);
-    libprocess_on_http_abandoned(a->lp, exchange_abandoned);
+    libprocess_on_http(a->lp, &(struct lp_http_handlers){ on_libprocess_request, exchange_abandoned, .arg = a });
     (void)snprintf(a->libprocess_address, sizeof(a->libprocess_address), "%s:%u", c.ip, libprocess_port(a->lp));
     if (!is_loopback(c.ip) && !tls_authenticates_clients(c.tls))
         logline(LOG_WARN, "unprotected",

@@ -191,9 +191,7 @@ static int open_port(struct wire *w, struct buf *err_text)
     w->port = libprocess_port(w->lp);
     err = lp_spawn(w->lp, "master", &h, &w->process);
     assert(err == 0);
-    libprocess_on_http(w->lp, on_http, w);
-    libprocess_on_http_abandoned(w->lp, on_http_abandoned);
-    libprocess_on_http_drain(w->lp, on_http_drain);
+    libprocess_on_http(w->lp, &(struct lp_http_handlers){ on_http, on_http_abandoned, on_http_drain, w });
     master_set_self(w->m, lp_self(w->process));
     return 0;
 }

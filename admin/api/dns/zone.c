@@ -2,6 +2,7 @@
 
 #include "core/addresses/addresses.h"
 #include "core/base/limits.h"
+#include "core/base/text.h"
 #include "core/store/config_ports.h"
 #include "core/store/job_names.h"
 #include "core/tasks/availability.h"
@@ -200,12 +201,8 @@ static struct zone_answer find_all_instances(struct dns_zone *z, struct search *
 /* Only the canonical spelling of a number is a name. -1: the label is none. */
 static int32_t parse_instance(struct str label)
 {
-    int64_t id = 0;
-    if (label.n > 10 || (label.n > 1 && label.p[0] == '0')) return -1;
-    for (uint32_t i = 0; i < label.n; i++) {
-        if (label.p[i] < '0' || label.p[i] > '9') return -1;
-        id = id * 10 + (label.p[i] - '0');
-    }
+    int64_t id;
+    if (label.p[0] == '-' || (label.n > 1 && label.p[0] == '0') || !text_parse_i64(label, &id)) return -1;
     return id > INT32_MAX ? -1 : (int32_t)id;
 }
 

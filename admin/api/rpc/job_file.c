@@ -84,7 +84,7 @@ static struct str expand_release(struct api_release_request *request, struct str
     return error;
 }
 
-static void complete_description(struct api_job_configuration *job)
+void rpc_complete_job(struct api_job_configuration *job)
 {
     if (job && job->task_config && !job->task_config->job) job->task_config->job = job->key;
 }
@@ -99,8 +99,8 @@ bool rpc_parse_job_file(struct rpc_request *q, const struct api_server_info *ser
 {
     struct api_deploy_request *job = request_of_type(q, &api_deploy_request_desc);
     struct api_release_request *release = request_of_type(q, &api_release_request_desc);
-    if (job) complete_description(job->description);
-    for (uint32_t i = 0; release && i < release->n_jobs; i++) complete_description(release->jobs[i].description);
+    if (job) rpc_complete_job(job->description);
+    for (uint32_t i = 0; release && i < release->n_jobs; i++) rpc_complete_job(release->jobs[i].description);
     if (!(job && job->file.p) && !(release && release->file.p)) return true;
 
     struct arena memory = { 0 }; /* the request's arena has a limit, which core/jobspec does not allow */

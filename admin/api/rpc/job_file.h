@@ -11,6 +11,8 @@ bool rpc_take_body_as_job_file(struct rpc_request *q);
 /* Replaces the file of a DeployRequest by what it means, and sets q->warnings. Returns false if the file is not valid;
  * *a is then the whole response. */
 bool rpc_parse_job_file(struct rpc_request *q, const struct api_server_info *server, struct rpc_answer *a);
+/* People need not repeat the key of a job in its task. `job` may be NULL. */
+void rpc_complete_job(struct api_job_configuration *job);
 /* Whether the arguments have the file of an application, which has not been parsed. */
 bool rpc_has_release_file(const struct rpc_request *q);
 

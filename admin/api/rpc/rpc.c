@@ -243,13 +243,6 @@ static bool selects_nothing(const struct rpc_request *q, struct buf *why)
     return true;
 }
 
-/* People need not repeat the key of a job in its task. */
-static void complete_job(const struct rpc_request *q)
-{
-    struct api_job_configuration *job = method_job_configuration(q->method, q->args);
-    if (job && job->task_config && !job->task_config->job) job->task_config->job = job->key;
-}
-
 static bool read_json_args(struct rpc_request *q, const struct api_server_info *server, struct rpc_answer *a)
 {
     const struct tdesc *d = q->method->idl->args;
@@ -267,7 +260,7 @@ static bool read_json_args(struct rpc_request *q, const struct api_server_info *
     if (option)
         return rpc_reject(q, server,
                           arena_strf(&q->arena, "An argument is unknown. Did you mean ?%s in the URL?", option), a);
-    if (!err && q->form == RPC_V1) complete_job(q);
+    if (!err && q->form == RPC_V1) rpc_complete_job(method_job_configuration(q->method, q->args));
     if (!err && !selects_nothing(q, &detail)) return true;
     explain_json(q->form, body, detail.len ? buf_cstr(&detail) : err_str(err), &text);
     buf_release(&detail);

@@ -819,7 +819,7 @@ static void other_requests_and_addresses(void **state)
 {
     uv_loop_t *loop = *state;
     struct node *n = node_new(loop, "m", (struct libprocess_config){ .ip = "0.0.0.0" });
-    libprocess_on_http(n->lp, on_http, n);
+    libprocess_on_http(n->lp, &(struct lp_http_handlers){ .on_request = on_http, .arg = n });
     struct peer p = peer_open(loop, libprocess_port(n->lp));
     assert_true(peer_send(&p, "GET /metrics/snapshot HTTP/1.1\r\n\r\n") && peer_expect(&p, "metrics"));
     assert_int_equal(n->n_http, 1);
