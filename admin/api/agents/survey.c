@@ -1,6 +1,5 @@
 #include "admin/api/agents/survey.h"
 
-#include "admin/api/agents/machine_report.h"
 #include "core/base/err.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
@@ -8,11 +7,17 @@
 #include "core/launch/agent_features.h"
 #include "net/handles.h"
 #include "net/http_client.h"
+#include "net/http_parser.h"
 #include "net/tls.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
+
+/* The status of aurora-output (core/launch/output_status.h). */
+#define MACHINE_REPORT_TARGET "/files/read?path=/slave/log&offset=0&length=1024"
+#define MACHINE_REPORT_WITH_VOLUMES_TARGET "/files/read?path=/slave/log&offset=0&length=65536"
 
 enum {
     TICK_MS = 100,                    /* each starts at most LIMIT_SURVEY_REQUESTS agents */
@@ -264,10 +269,47 @@ static void add_to_worst(struct agent_facts *worst, const struct agent_facts *fa
     if (facts->version && (!worst->version || facts->version < worst->version)) worst->version = facts->version;
 }
 
+static void release_report(struct output_status *report)
+{
+    free((char *)report->notice.p);
+    *report = (struct output_status){ 0 };
+}
+
+/* The agent's clock may differ from ours. 0 if the response has no date; then no report counts as old. */
+static int64_t agent_secs(const struct http_call *response, struct arena *a)
+{
+    struct str text = arena_str(a, http_header_find(response->ret_headers, response->n_ret_headers, "Date"));
+    struct tm date = { 0 };
+    return text.n && strptime(text.p, "%a, %d %b %Y %T GMT", &date) ? timegm(&date) : 0;
+}
+
+/* Replaces *report, whose notice is unset or malloc'ed, with a NUL. Appends the lines on volumes, unless they are
+ * old. */
+static void parse_report(struct output_status *report, const struct http_call *response, struct buf *volumes)
+{
+    /* An agent serves the file only if it existed at the agent's start, and if its ACLs allow that. */
+    release_report(report);
+    report->state = OUTPUT_UNREPORTED;
+    if (response->status != 200 || !response->ret_body.n) return;
+
+    struct arena a = { 0 };
+    const struct node *data = node_member(node_read(arena_str(&a, response->ret_body), &a), "data");
+    if (data && data->kind == NODE_STRING) {
+        struct output_status status = output_status_parse(data->string, agent_secs(response, &a));
+        status.notice.p = status.notice.n ? xstrndup(status.notice.p, status.notice.n) : NULL;
+        *report = status;
+
+        struct str lines = data->string;
+        (void)str_cut(&lines, '\n');
+        if (status.state != OUTPUT_STOPPED) buf_add_str(volumes, lines);
+    }
+    arena_release(&a);
+}
+
 static void read_report(struct agent_survey *s, struct output_status *report, const struct http_call *response)
 {
     struct buf volumes = { 0 };
-    machine_report_read(report, response, &volumes);
+    parse_report(report, response, &volumes);
     if (volumes.len) s->c.on_volumes((struct str){ buf_cstr(&volumes), (uint32_t)volumes.len }, s->c.arg);
     buf_release(&volumes);
 }
@@ -403,7 +445,7 @@ static struct surveyed first_result(const struct agent_survey *s, const struct a
 
 static void release_list(struct agent_survey *s)
 {
-    for (uint32_t i = 0; i < count_agents(s); i++) machine_report_release(&s->results.agents[i].report);
+    for (uint32_t i = 0; i < count_agents(s); i++) release_report(&s->results.agents[i].report);
     agents_return(s->results.list);
     free(s->results.agents);
 }
@@ -633,6 +675,6 @@ void survey_close(struct agent_survey *s)
     uv_free_interface_addresses(s->interfaces, s->n_interfaces);
     release_list(s);
     tls_free(s->anonymous_tls);
-    machine_report_release(&s->results.master.report);
+    release_report(&s->results.master.report);
     free(s);
 }

@@ -2,8 +2,8 @@
  *
  * A survey reads the master's version and flags, then its list of agents, then the flags of those agents that are new,
  * have registered again, or could not be read before. An agent's flags change only when it restarts, so a survey of a
- * steady cluster asks only for their reports (machine_report.h). Requests start at a bounded rate, and surveys are
- * rarer in a larger cluster. */
+ * steady cluster asks only for their reports. Requests start at a bounded rate, and surveys are rarer in a larger
+ * cluster. */
 #ifndef AURORA_ADMIN_API_AGENTS_SURVEY_H
 #define AURORA_ADMIN_API_AGENTS_SURVEY_H
 

@@ -1,6 +1,5 @@
 #include "admin/api/events/notifier.h"
 
-#include "admin/api/events/notify_patterns.h"
 #include "core/base/err.h"
 #include "core/base/logline.h"
 #include "core/store/feature_records.h"
@@ -277,13 +276,43 @@ static void on_test_response(const struct http_post *post, int err, int status, 
     arena_release(&n->test.arena);
 }
 
+/* Brackets may enclose any character. */
+static bool has_impossible_character(struct str pattern)
+{
+    bool in_brackets = false;
+    for (const char *c = pattern.p; c < pattern.p + pattern.n; c++) {
+        if (in_brackets || *c == '[')
+            in_brackets = *c != ']' || c[-1] == ':';
+        else if (!strchr("*?/\\", *c) && !identifier_valid((struct str){ c, 1 }))
+            return true;
+    }
+    return in_brackets;
+}
+
+/* Why a pattern with three parts matches no job, or unset. Without a store, only if no job could ever match it. */
+static struct str pattern_warning(struct str pattern, const struct sched_config *c, const struct store *store,
+                                  struct arena *a)
+{
+    struct str rest = pattern, role = str_cut(&rest, '/');
+    struct str environment = arena_str(a, str_cut(&rest, '/'));
+    if (has_impossible_character(pattern))
+        return arena_strf(a, "%s can match no job: keys have only letters, digits and '_.-'.", pattern.p);
+    if (identifier_valid(environment) && !c->environment_ok(environment, c->environment_arg))
+        return arena_strf(
+            a, "%s can match no job: %s is not an allowed environment. Write ROLE/ENVIRONMENT/NAME, without a cluster.",
+            pattern.p, environment.p);
+    if (store && identifier_valid(role) && !store_role(store, role))
+        return arena_strf(a, "%s matches no job now: none has the role %.*s.", pattern.p, STR_ARG(role));
+    return (struct str){ 0 };
+}
+
 /* A result that has only the warnings about the receiver's patterns. The store may be NULL. */
 static struct api_notification_test check_patterns(const struct notifier *n, const struct notify_receiver *r,
                                                    const struct store *store, struct arena *a)
 {
     struct api_notification_test result = { .warnings = ARENA_ARRAY(a, struct str, r->n_jobs) };
     for (uint32_t i = 0; i < r->n_jobs; i++) {
-        struct str warning = notify_pattern_warning(r->jobs[i], n->c.sched_config, store, a);
+        struct str warning = pattern_warning(r->jobs[i], n->c.sched_config, store, a);
         if (warning.p) result.warnings[result.n_warnings++] = warning;
     }
     result.has_warnings = result.n_warnings > 0;

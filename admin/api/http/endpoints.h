@@ -77,6 +77,11 @@ void page_record(struct site *s, const struct http_request *r, struct str user, 
 /* Makes the page an error with this text as its body. */
 void page_refuse(struct page *p, int status, const char *text);
 
+/* Whether the request is for a method of /api/v1, which need not exist. */
+bool rejection_is_json(const struct http_request *r);
+/* Rejects a request before it reaches a method or a page. A call of /api/v1 gets a Response in JSON, because generated
+ * clients parse each status in one way only. Other requests get a line of text. `header` may be NULL. */
+void rejection_send(struct http_request *r, int status, const struct http_header *header, const char *line);
 /* Sends the page once everything that it may show is durable. */
 void page_send_durable(struct site *s, struct exchange *x);
 /* Calls then(x) at that time. If the process stops first, the client gets 503 instead. */

@@ -1,23 +1,26 @@
 /* /api/v1/cluster and /api/v1/history: a cluster at a glance. Offers and pending groups are examined on the loop, in
  * batches; roles and agents are written in the pool, from an image. */
+#include "admin/api/events/events.h"
 #include "admin/api/http/endpoints.h"
 
 #include "admin/api/events/digest.h"
-#include "admin/api/http/overview_jobs.h"
 #include "admin/server/cluster/group_status.h"
 #include "admin/server/cluster/peers.h"
 #include "admin/server/config/settings.h"
 #include "core/base/limits.h"
 #include "core/base/order.h"
 #include "core/base/text.h"
+#include "core/json/write.h"
 #include "core/placement/placement.h"
 #include "core/placement/queue/pending_groups.h"
 #include "core/quota/quota.h"
+#include "core/status/status.h"
 #include "core/store/image.h"
 #include "core/store/operation_records.h"
 #include "core/store/task.h"
 #include "net/url.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* How old the list of agents may be. */
@@ -207,6 +210,101 @@ static void write_waiting(struct waiting *w, struct buf *out)
         buf_add(out, w->groups[i].json.data, w->groups[i].json.len);
     }
     buf_addc(out, ']');
+}
+
+/* ---------------- verdicts on jobs ---------------- */
+
+/* A zeroed one has not begun. */
+struct overview_jobs {
+    struct attention_search search;
+    struct image *image;
+    struct arena arena;
+};
+
+/* Examines the next batch of jobs. Returns whether more remain. */
+static bool survey_jobs(struct overview_jobs *jobs, const struct sched *sched)
+{
+    if (!jobs->image) {
+        jobs->image = image_open(sched_store(sched), 0);
+        attention_begin(&jobs->search, jobs->image, (struct str){ 0 }, &jobs->arena);
+    }
+    return attention_next_batch(&jobs->search, sched);
+}
+
+/* May be called again. */
+static void release_jobs(struct overview_jobs *jobs)
+{
+    image_unref(jobs->image);
+    arena_release(&jobs->arena);
+    *jobs = (struct overview_jobs){ 0 };
+}
+
+struct failing_job {
+    const struct api_job_attention *entry;
+    const struct task *last;
+};
+
+static int latest_first(const void *a, const void *b)
+{
+    int64_t x = task_last_event_ms(((const struct failing_job *)a)->last);
+    int64_t y = task_last_event_ms(((const struct failing_job *)b)->last);
+    return (x < y) - (x > y);
+}
+
+static void append_event(struct event *e, void *out)
+{
+    buf_add_str(out, e->data);
+    free(e);
+}
+
+/* The task is written as the event stream has shown it. */
+static void write_failing_job(const struct failing_job *job, struct buf *out)
+{
+    const struct api_job_attention *entry = job->entry;
+    json_begin_object_element(out);
+    json_add_string_field(out, "role", entry->job->role);
+    json_add_string_field(out, "environment", entry->job->environment);
+    json_add_string_field(out, "name", entry->job->name);
+    json_add_string_field(out, "reasonCode", str_c(tenum_name(&api_job_reason_enum, (int32_t)entry->reason_code)));
+    json_add_int_field(out, "failures", entry->failures);
+    json_add_int_field(out, "since", entry->since_ms);
+    json_begin_array_field(out, "instances");
+    for (uint32_t i = 0; i < entry->n_instances; i++) json_add_int_element(out, entry->instances[i]);
+    json_end_array(out);
+
+    struct arena a = { 0 };
+    struct api_scheduled_task task;
+    task_to_api(job->last, &task, &a);
+    json_add_name(out, STR("last"));
+    event_each(&(struct api_op){ .save_tasks = &(struct api_save_tasks){ true, 1, &task } }, 0, append_event, out);
+    json_end_object(out);
+    arena_release(&a);
+}
+
+static void write_jobs(const struct overview_jobs *jobs, const struct store *store, struct buf *out)
+{
+    const struct api_cluster_status_result *found = jobs->search.result;
+    assert(found);
+    json_begin_array_field(out, "attention");
+    for (uint32_t i = 0; i < found->n_attention && i < LIMIT_DIGEST_JOBS; i++) {
+        json_add_separator(out);
+        (void)json_write(out, &api_job_attention_desc, &found->attention[i], JSON_PLAIN);
+    }
+    json_end_array(out);
+
+    /* A task may have been pruned since its job was examined. */
+    struct failing_job *failing = xcalloc(found->n_attention + 1, sizeof(*failing));
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < found->n_attention; i++) {
+        failing[n] = (struct failing_job){ &found->attention[i], store_task(store, found->attention[i].task_id) };
+        n += failing[n].last != NULL;
+    }
+    qsort(failing, n, sizeof(*failing), latest_first);
+
+    json_begin_array_field(out, "failing");
+    for (uint32_t i = 0; i < n && i < LIMIT_DIGEST_JOBS; i++) write_failing_job(&failing[i], out);
+    json_end_array(out);
+    free(failing);
 }
 
 /* ---------------- roles ---------------- */
@@ -426,7 +524,7 @@ static void free_overview(struct exchange *x)
     image_unref(o->image);
     agents_return(o->agents);
     release_waiting(&o->waiting);
-    overview_jobs_release(&o->jobs);
+    release_jobs(&o->jobs);
     free(o);
 }
 
@@ -455,8 +553,8 @@ static void write_state(struct overview *o, const struct view *v, struct buf *ou
     write_waiting(&o->waiting, out);
     write_replicas(v, out);
     group_status_write_voters(v->log, v->leadership, out);
-    overview_jobs_write(&o->jobs, store, out);
-    overview_jobs_release(&o->jobs);
+    write_jobs(&o->jobs, store, out);
+    release_jobs(&o->jobs);
     buf_adds(out, ",\"changes\":");
     digest_write_changes(digest, out);
 }
@@ -474,7 +572,7 @@ static void write_overview(struct exchange *x)
     if (!o->has_begun) placement_walk_offers(view.sched, &o->waiting.cursor);
     o->has_begun = true;
     if (!o->has_waiting) o->has_waiting = !survey_waiting(&o->waiting, view.sched);
-    if (!o->has_waiting || overview_jobs_survey(&o->jobs, view.sched)) {
+    if (!o->has_waiting || survey_jobs(&o->jobs, view.sched)) {
         page_queue_resume(&o->site->queue, x, o->client, write_overview);
         return;
     }

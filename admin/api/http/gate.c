@@ -1,7 +1,7 @@
 #include "admin/api/http/gate.h"
 
 #include "admin/api/auth/token_login.h"
-#include "admin/api/http/rejection.h"
+#include "admin/api/http/endpoints.h"
 #include "admin/api/rpc/challenge.h"
 #include "admin/api/rpc/exchange.h"
 #include "core/base/limits.h"

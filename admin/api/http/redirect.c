@@ -1,7 +1,6 @@
 #include "admin/api/http/redirect.h"
 
 #include "admin/api/http/endpoints.h"
-#include "admin/api/http/rejection.h"
 #include "admin/api/rpc/exchange.h"
 #include "core/base/origin.h"
 #include "core/base/text.h"

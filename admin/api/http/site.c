@@ -2,14 +2,15 @@
 #include "admin/api/http/elsewhere.h"
 #include "admin/api/http/endpoints.h"
 #include "admin/api/http/redirect.h"
-#include "admin/api/http/rejection.h"
 #include "admin/api/rpc/challenge.h"
 #include "admin/api/rpc/dry_run.h"
 #include "core/base/logline.h"
 #include "core/base/text.h"
+#include "net/addr.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define UNREAD "Too many responses are waiting to be read.\n"
 
@@ -403,6 +404,40 @@ void site_on_drain(struct http_request *r, void *site)
     streams_drained(s->c.streams, r);
     sandbox_drained(&s->sandbox, r);
     execs_drained(s->c.execs, r);
+}
+
+/* "[::1]:8081" gives "::1", and "example.com.:8081" gives "example.com". */
+static struct str bare_name(struct str host)
+{
+    if (host.n && *host.p == '[') {
+        host = (struct str){ host.p + 1, host.n - 1 };
+        return str_cut(&host, ']');
+    }
+    struct str name = host.n ? str_cut(&host, ':') : host;
+    if (name.n && name.p[name.n - 1] == '.') name.n--;
+    return name;
+}
+
+static bool is_same_name(struct str name, struct str listed)
+{
+    listed = bare_name(listed);
+    return name.n && name.n == listed.n && strncasecmp(name.p, listed.p, name.n) == 0;
+}
+
+/* A web page can make its own name resolve to the scheduler's address (DNS rebinding). The browser then treats the
+ * scheduler as part of that page's origin, and only the name in Host shows the difference. Ports, case and a final dot
+ * are ignored. */
+static bool host_is_allowed(const struct allowed_hosts *allowed, struct str host)
+{
+    /* Browsers always send Host, and DNS has no influence on an address. */
+    if (!allowed->n || !host.n) return true;
+    struct str name = bare_name(host);
+    struct ip address;
+    if (ip_parse(name, &address) == 0 || is_same_name(name, allowed->own_name)) return true;
+
+    for (uint32_t i = 0; i < allowed->n; i++)
+        if (str_eq(allowed->names[i], STR("*")) || is_same_name(name, allowed->names[i])) return true;
+    return false;
 }
 
 /* True: the request names a host that is not allowed, and has been rejected. Load balancers send any name with their

@@ -7,7 +7,6 @@
 #include "admin/api/agents/sandbox.h"
 #include "admin/api/agents/survey.h"
 #include "admin/api/events/streams.h"
-#include "admin/api/http/host_check.h"
 #include "admin/api/rpc/calls.h"
 #include "admin/server/config/flags.h"
 
@@ -41,7 +40,11 @@ struct site_config {
     struct agents *agents;
     struct agent_survey *survey;
     struct execs *execs;
-    struct allowed_hosts allowed_hosts;
+    struct allowed_hosts {
+        const struct str *names; /* none: any name is allowed */
+        uint32_t n;
+        struct str own_name; /* standbys redirect to it, so it is always allowed */
+    } allowed_hosts;
     int64_t (*now_ms)(void *arg); /* wall clock */
     /* Fills in the parts as they are now. */
     void (*look)(struct view *ret, void *arg);
