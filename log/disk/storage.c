@@ -97,11 +97,10 @@ static struct mapped_range with_neighbors(const struct storage *s, struct mapped
                                   r.to + MIN(s->seen.to - r.to, HUGE_PAGE_BYTES) };
 }
 
-static bool ignore_record(uint64_t position, const struct action *a, void *arg)
+bool storage_note_found(uint64_t position, const struct action *a, void *found)
 {
-    (void)position;
-    (void)a;
-    (void)arg;
+    (void)position, (void)a;
+    *(bool *)found = true;
     return false;
 }
 
@@ -110,7 +109,7 @@ static void release_moved(struct storage *s, struct recent *r)
 {
     uint64_t newest = r->n ? r->v[r->n - 1]->position : 0;
     recent_release(r);
-    (void)storage_scan(s, newest, newest, ignore_record, NULL);
+    (void)storage_scan(s, newest, newest, storage_note_found, &(bool){ false });
     unmap(s->seen);
 }
 

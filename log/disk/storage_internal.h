@@ -70,6 +70,8 @@ int storage_keep(struct storage *s, const struct storage_batch *b);
 int storage_checkpoint(struct storage *s, const struct storage_batch *more);
 /* Returns LMDB's code. */
 int storage_put_record(MDB_txn *txn, MDB_dbi records, const struct action *a);
+/* For storage_scan(): sets the bool, and stops. */
+bool storage_note_found(uint64_t position, const struct action *a, void *found);
 
 /* ---- storage_open.c ---- */
 

@@ -321,13 +321,6 @@ static int read_journal(struct storage *s, struct buf *err_text)
     return err ? journal_unreadable(s, err_text) : 0;
 }
 
-static bool note_found(uint64_t position, const struct action *a, void *found)
-{
-    (void)position, (void)a;
-    *(bool *)found = true;
-    return false;
-}
-
 /* Fails if a batch that counts as stored is ahead of what is stored. */
 static int check_stored_batch(const void *data, size_t n, void *arg)
 {
@@ -338,7 +331,7 @@ static int check_stored_batch(const void *data, size_t n, void *arg)
     if (!err && b.metadata && (!s->has_metadata || b.metadata->promised > s->metadata.promised)) err = ERR_CORRUPT;
     if (!err && b.n) {
         bool found = false;
-        err = storage_scan(s, b.actions[b.n - 1].position, UINT64_MAX, note_found, &found);
+        err = storage_scan(s, b.actions[b.n - 1].position, UINT64_MAX, storage_note_found, &found);
         if (!err && !found) err = ERR_CORRUPT;
     }
     arena_release(&a);

@@ -3,6 +3,7 @@
 #include "core/base/endian.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "log/entry/entry.h"
 #include "log/entry/state.h"
 
 #include <assert.h>
@@ -13,12 +14,6 @@ enum { ENTRY_PLAIN_SNAPSHOT = 1, ENTRY_OPS = 2, ENTRY_NO_OP = 3, ENTRY_DEFLATED 
 enum { TRANSACTION_OPS = 1 };
 enum { OP_SAVE_TASKS = 6 };
 enum { SAVE_TASKS_TASKS = 1 };
-
-static int corrupt(struct buf *why, const char *text)
-{
-    buf_adds(why, text);
-    return ERR_CORRUPT;
-}
 
 static int undecodable(struct buf *why, int err)
 {
@@ -48,7 +43,7 @@ static int start_inflating(struct entry_decoder *d, struct str deflated, struct 
 {
     d->z.next_in = (Bytef *)(uintptr_t)deflated.p;
     d->z.avail_in = deflated.n;
-    if (inflateInit(&d->z) != Z_OK) return corrupt(why, "zlib cannot be initialized");
+    if (inflateInit(&d->z) != Z_OK) return entry_corrupt(why, "zlib cannot be initialized");
     /* zlib takes longer for the checksum of repeated configs than to inflate them, so inflate_some() checks it. */
     inflateValidate(&d->z, false);
     d->adler = libdeflate_adler32(0, NULL, 0);
@@ -69,7 +64,7 @@ static int set_kind(struct entry_decoder *d, unsigned type, uint16_t id, struct 
     else if (type == TT_BOOL && id == ENTRY_NO_OP)
         d->kind = ENTRY_NOOP;
     else
-        return corrupt(why, "an entry has an unknown type");
+        return entry_corrupt(why, "an entry has an unknown type");
     return 0;
 }
 
@@ -92,7 +87,7 @@ int entry_decoder_init(struct entry_decoder *d, struct str entry, struct buf *wh
     int err = deflated.p ? start_inflating(d, deflated, why) : 0;
     if (err) return err;
     err = values_field(&d->values, &type, &id);
-    if (err) return d->z_status < 0 ? corrupt(why, "a deflated entry is corrupt") : undecodable(why, err);
+    if (err) return d->z_status < 0 ? entry_corrupt(why, "a deflated entry is corrupt") : undecodable(why, err);
     return set_kind(d, type, id, why);
 }
 
@@ -104,7 +99,7 @@ void entry_decoder_release(struct entry_decoder *d)
 
 static int failed(struct entry_decoder *d, int err, struct buf *why)
 {
-    if (err == ERR_CORRUPT && d->deflated) return corrupt(why, "a deflated entry is corrupt");
+    if (err == ERR_CORRUPT && d->deflated) return entry_corrupt(why, "a deflated entry is corrupt");
     return undecodable(why, err);
 }
 
@@ -227,6 +222,6 @@ int entry_decoder_state(struct entry_decoder *d, struct store *s, struct buf *wh
     int err = d->deduplicated ? state_read_deduplicated(&d->values, s, &d->timestamp_ms)
                               : state_read(&d->values, s, &d->timestamp_ms);
     if (!err) err = end_entry(d);
-    if (err == ERR_INVALID) return corrupt(why, "a snapshot is inconsistent");
+    if (err == ERR_INVALID) return entry_corrupt(why, "a snapshot is inconsistent");
     return err ? failed(d, err, why) : 0;
 }

@@ -21,7 +21,7 @@ static void md5(const void *data, size_t n, uint8_t out[16])
     assert(len == 16);
 }
 
-static void put_field(struct buf *out, enum ttype type, uint16_t id)
+void entry_put_field(struct buf *out, enum ttype type, uint16_t id)
 {
     uint8_t head[3] = { (uint8_t)type, (uint8_t)(id >> 8), (uint8_t)id };
     buf_add(out, head, sizeof(head));
@@ -31,6 +31,13 @@ static void put_i32(struct buf *out, uint32_t v)
 {
     put_be32(buf_reserve(out, 4), v);
     buf_commit(out, 4);
+}
+
+void entry_put_list(struct buf *out, uint16_t id, uint32_t n)
+{
+    entry_put_field(out, TT_LIST, id);
+    buf_addc(out, TT_STRUCT);
+    put_i32(out, n);
 }
 
 /* ---- frames ---- */
@@ -98,11 +105,9 @@ void entry_transaction_begin(struct entry_transaction *t)
 {
     buf_reset(&t->bytes);
     t->n_ops = 0;
-    put_field(&t->bytes, TT_STRUCT, ENTRY_TRANSACTION);
-    put_field(&t->bytes, TT_LIST, TRANSACTION_OPS);
-    buf_addc(&t->bytes, TT_STRUCT);
-    assert(t->bytes.len == COUNT_AT);
-    put_i32(&t->bytes, 0);
+    entry_put_field(&t->bytes, TT_STRUCT, ENTRY_TRANSACTION);
+    entry_put_list(&t->bytes, TRANSACTION_OPS, 0);
+    assert(t->bytes.len == COUNT_AT + sizeof(uint32_t));
 }
 
 void entry_transaction_rewind(struct entry_transaction *t, size_t n, uint32_t n_ops)
@@ -127,7 +132,7 @@ int entry_transaction_op(struct entry_transaction *t, const struct api_op *op)
 void entry_transaction_end(struct entry_transaction *t)
 {
     put_be32(t->bytes.data + COUNT_AT, t->n_ops);
-    put_field(&t->bytes, TT_I32, TRANSACTION_VERSION);
+    entry_put_field(&t->bytes, TT_I32, TRANSACTION_VERSION);
     put_i32(&t->bytes, SCHEMA_VERSION);
     buf_addc(&t->bytes, TT_STOP);
     buf_addc(&t->bytes, TT_STOP);
@@ -135,7 +140,7 @@ void entry_transaction_end(struct entry_transaction *t)
 
 /* ---- reading ---- */
 
-static int corrupt(struct buf *why, const char *text)
+int entry_corrupt(struct buf *why, const char *text)
 {
     if (why) buf_adds(why, text);
     return ERR_CORRUPT;
@@ -163,7 +168,7 @@ void entry_reader_release(struct entry_reader *r)
 static int start_frame(struct entry_reader *r, const struct api_frame_header *h, struct buf *why)
 {
     if (!h->has_chunk_count || h->chunk_count < 1 || h->checksum.n != sizeof(r->md5))
-        return corrupt(why, "a frame's header is corrupt");
+        return entry_corrupt(why, "a frame's header is corrupt");
     r->wanted = (uint32_t)h->chunk_count;
     r->chunks = 0;
     memcpy(r->md5, h->checksum.p, sizeof(r->md5));
@@ -174,7 +179,7 @@ static int finish_frame(struct entry_reader *r, struct str *ret, struct buf *why
 {
     uint8_t sum[16];
     md5(r->frame.data, r->frame.len, sum);
-    if (memcmp(sum, r->md5, sizeof(sum)) != 0) return corrupt(why, "a framed entry has a wrong checksum");
+    if (memcmp(sum, r->md5, sizeof(sum)) != 0) return entry_corrupt(why, "a framed entry has a wrong checksum");
     r->wanted = r->chunks = 0;
     *ret = (struct str){ (const char *)r->frame.data, (uint32_t)r->frame.len };
     return 0;
@@ -187,7 +192,7 @@ static int add_chunk(struct entry_reader *r, struct str data, struct str *ret, s
         r->orphans++;
         return 0;
     }
-    if (data.n > max || r->frame.len > max - data.n) return corrupt(why, "a framed entry exceeds the size limit");
+    if (data.n > max || r->frame.len > max - data.n) return entry_corrupt(why, "a framed entry exceeds the size limit");
     buf_add(&r->frame, data.p, data.n);
     return ++r->chunks < r->wanted ? 0 : finish_frame(r, ret, why);
 }
@@ -204,7 +209,8 @@ static int read_frame(struct entry_reader *r, struct str record, struct str *ret
         err = add_chunk(r, e.frame->chunk->data, ret, why);
     } else {
         drop_frame(r);
-        err = e.frame->header ? start_frame(r, e.frame->header, why) : corrupt(why, "a frame has an unknown type");
+        err =
+            e.frame->header ? start_frame(r, e.frame->header, why) : entry_corrupt(why, "a frame has an unknown type");
     }
     arena_release(&a);
     return err;
@@ -218,7 +224,7 @@ int entry_reader_record(struct entry_reader *r, const void *record, size_t n, st
     if (!r->wanted) buf_release(&r->frame); /* of the last entry */
     if (n >= sizeof(frame) && memcmp(record, frame, sizeof(frame)) == 0) return read_frame(r, bytes, ret, why);
     drop_frame(r);
-    if (n == 0) return corrupt(why, "an entry is empty");
+    if (n == 0) return entry_corrupt(why, "an entry is empty");
     *ret = bytes;
     return 0;
 }

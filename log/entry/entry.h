@@ -49,7 +49,14 @@ void entry_transaction_end(struct entry_transaction *t);
 /* Restores an earlier state, with n bytes and n_ops operations, after a group of operations has failed halfway. */
 void entry_transaction_rewind(struct entry_transaction *t, size_t n, uint32_t n_ops);
 
+/* For structs that are encoded by hand: the header of a field, and that of a field with a list of n structs. */
+void entry_put_field(struct buf *out, enum ttype type, uint16_t id);
+void entry_put_list(struct buf *out, uint16_t id, uint32_t n);
+
 /* ---- reading ---- */
+
+/* Appends the text to `why`, which may be NULL, and returns ERR_CORRUPT. */
+int entry_corrupt(struct buf *why, const char *text);
 
 /* Reassembles entries from records. */
 struct entry_reader {

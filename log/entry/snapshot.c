@@ -1,10 +1,10 @@
 #include "log/entry/snapshot.h"
 
-#include "core/base/endian.h"
 #include "core/base/err.h"
 #include "core/store/task.h"
 #include "core/thrift/thrift.h"
 #include "log/entry/deflate.h"
+#include "log/entry/entry.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -37,25 +37,6 @@ struct snapshot_writer {
 };
 
 /* ---------------- encoding ---------------- */
-
-static void put_head(struct buf *out, enum ttype type, uint16_t id)
-{
-    uint8_t head[3] = { (uint8_t)type, (uint8_t)(id >> 8), (uint8_t)id };
-    buf_add(out, head, sizeof(head));
-}
-
-static void add_be32(struct buf *out, uint32_t v)
-{
-    put_be32(buf_reserve(out, 4), v);
-    buf_commit(out, 4);
-}
-
-static void put_list(struct buf *out, uint16_t id, uint32_t n)
-{
-    put_head(out, TT_LIST, id);
-    buf_addc(out, TT_STRUCT);
-    add_be32(out, n);
-}
 
 static void put_struct(struct snapshot_writer *w, const struct tdesc *d, const void *obj)
 {
@@ -179,8 +160,8 @@ static void encode_hosts(struct snapshot_writer *w, const struct image *i)
                                   .has_host_attributes = true,
                                   .n_host_attributes = i->rest.n_host_attributes,
                                   .host_attributes = i->rest.host_attributes };
-    put_head(&w->plain, TT_STRUCT, ENTRY_DEDUPLICATED);
-    put_head(&w->plain, TT_STRUCT, PARTIAL_SNAPSHOT);
+    entry_put_field(&w->plain, TT_STRUCT, ENTRY_DEDUPLICATED);
+    entry_put_field(&w->plain, TT_STRUCT, PARTIAL_SNAPSHOT);
     put_fields(w, &api_snapshot_desc, &hosts);
     make_part(w, &w->hosts);
 }
@@ -220,14 +201,14 @@ static void add_plain(struct snapshot_writer *w, struct deflated_entry *e, bool 
 
 static void add_tasks(struct snapshot_writer *w, struct deflated_entry *e)
 {
-    put_list(&w->plain, PARTIAL_TASKS, w->image->n);
+    entry_put_list(&w->plain, PARTIAL_TASKS, w->image->n);
     add_plain(w, e, false);
     for (uint32_t i = 0; i < w->n_tasks; i++) deflated_entry_add(e, &w->tasks[i].part);
 }
 
 static void add_configs(struct snapshot_writer *w, struct deflated_entry *e)
 {
-    put_list(&w->plain, TASK_CONFIGS, HASH_COUNT(w->numbers));
+    entry_put_list(&w->plain, TASK_CONFIGS, HASH_COUNT(w->numbers));
     for (struct config_number *n = w->numbers; n; n = n->hh.next) {
         put_struct(w, &api_task_config_desc, n->config->api);
         if (w->plain.len > CONFIG_PART_BYTES) add_plain(w, e, false);

@@ -240,14 +240,6 @@ static int keep_task(struct deduplicated *d, struct values *v)
     return 0;
 }
 
-static int keep_tasks(struct deduplicated *d, struct values *v)
-{
-    uint32_t n;
-    int err = values_list(v, &n);
-    for (; n && !err; n--) err = keep_task(d, v);
-    return err;
-}
-
 static void drop_first(struct deduplicated *d)
 {
     struct kept *k = d->first;
@@ -270,11 +262,12 @@ static int read_config(struct deduplicated *d, struct values *v)
     return 0;
 }
 
-static int read_configs(struct deduplicated *d, struct values *v)
+static int read_list(struct deduplicated *d, struct values *v,
+                     int (*read_element)(struct deduplicated *d, struct values *v))
 {
     uint32_t n;
     int err = values_list(v, &n);
-    for (; n && !err; n--) err = read_config(d, v);
+    for (; n && !err; n--) err = read_element(d, v);
     return err;
 }
 
@@ -325,8 +318,8 @@ static int apply_kept_tasks(struct deduplicated *d)
 static int read_deduplicated_field(struct deduplicated *d, struct values *v, unsigned type, uint16_t id)
 {
     if (id == PARTIAL_SNAPSHOT) return type == TT_STRUCT ? state_read(v, d->store, &d->timestamp_ms) : ERR_MALFORMED;
-    if (id == PARTIAL_TASKS) return type == TT_LIST ? keep_tasks(d, v) : ERR_MALFORMED;
-    if (id == TASK_CONFIGS) return type == TT_LIST ? read_configs(d, v) : ERR_MALFORMED;
+    if (id == PARTIAL_TASKS) return type == TT_LIST ? read_list(d, v, keep_task) : ERR_MALFORMED;
+    if (id == TASK_CONFIGS) return type == TT_LIST ? read_list(d, v, read_config) : ERR_MALFORMED;
     return values_skip(v, type, NULL);
 }
 

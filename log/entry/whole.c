@@ -7,17 +7,11 @@
 
 enum { MAX_ROOM = 1 << 30 }; /* zlib's counters have 32 bits */
 
-static int corrupt(struct buf *why, const char *text)
-{
-    buf_adds(why, text);
-    return ERR_CORRUPT;
-}
-
 static int inflate_all(struct str in, size_t max, struct buf *out, struct buf *why)
 {
     z_stream z = { .next_in = (Bytef *)(uintptr_t)in.p, .avail_in = in.n };
     int rc = inflateInit(&z);
-    if (rc != Z_OK) return corrupt(why, "zlib cannot be initialized");
+    if (rc != Z_OK) return entry_corrupt(why, "zlib cannot be initialized");
     while (rc == Z_OK) {
         size_t room = out->len < 65536 ? 65536 : out->len;
         if (room > MAX_ROOM) room = MAX_ROOM;
@@ -29,23 +23,23 @@ static int inflate_all(struct str in, size_t max, struct buf *out, struct buf *w
         if (out->len > max) break;
     }
     inflateEnd(&z);
-    if (out->len > max) return corrupt(why, "a deflated entry exceeds the size limit");
-    return rc == Z_STREAM_END && z.avail_in == 0 ? 0 : corrupt(why, "a deflated entry is corrupt");
+    if (out->len > max) return entry_corrupt(why, "a deflated entry exceeds the size limit");
+    return rc == Z_STREAM_END && z.avail_in == 0 ? 0 : entry_corrupt(why, "a deflated entry is corrupt");
 }
 
 /* Puts the configs of a deduplicated snapshot back into its tasks, which share them. */
 static int reduplicate(struct api_deduplicated_snapshot *d, struct arena *a, struct buf *why)
 {
-    if (!d->partial_snapshot) return corrupt(why, "a snapshot has no content");
+    if (!d->partial_snapshot) return entry_corrupt(why, "a snapshot has no content");
     if (!d->n_partial_tasks) return 0;
     struct api_scheduled_task *tasks = ARENA_ARRAY(a, struct api_scheduled_task, d->n_partial_tasks);
-    if (!tasks) return corrupt(why, "a snapshot exceeds the memory limit");
+    if (!tasks) return entry_corrupt(why, "a snapshot exceeds the memory limit");
     for (uint32_t i = 0; i < d->n_partial_tasks; i++) {
         const struct api_deduplicated_scheduled_task *p = &d->partial_tasks[i];
         if (!p->partial_scheduled_task || !p->partial_scheduled_task->assigned_task)
-            return corrupt(why, "a task of a snapshot is incomplete");
+            return entry_corrupt(why, "a task of a snapshot is incomplete");
         if (!p->has_task_config_id || p->task_config_id < 0 || (uint32_t)p->task_config_id >= d->n_task_configs)
-            return corrupt(why, "a task of a snapshot has no config");
+            return entry_corrupt(why, "a task of a snapshot has no config");
         tasks[i] = *p->partial_scheduled_task;
         tasks[i].assigned_task->task = &d->task_configs[p->task_config_id];
     }
@@ -73,7 +67,7 @@ static int finish_entry(struct api_log_entry *e, struct arena *a, const struct a
         e->snapshot = e->deduplicated_snapshot->partial_snapshot;
         e->deduplicated_snapshot = NULL;
     }
-    if (!e->snapshot && !e->transaction && !e->has_noop) return corrupt(why, "an entry has an unknown type");
+    if (!e->snapshot && !e->transaction && !e->has_noop) return entry_corrupt(why, "an entry has an unknown type");
     *ret = e;
     return 0;
 }
@@ -88,7 +82,7 @@ static int inflate_entry(struct entry_reader *r, struct str deflated, struct are
     buf_release(&plain);
     if (!e) return ERR_CORRUPT;
     r->deflated++;
-    if (e->frame || e->deflated_entry.p) return corrupt(why, "an entry is deflated twice");
+    if (e->frame || e->deflated_entry.p) return entry_corrupt(why, "an entry is deflated twice");
     return finish_entry(e, a, ret, why);
 }
 
@@ -99,7 +93,7 @@ static int read_whole(struct entry_reader *r, struct str entry, struct arena *a,
     if (deflated.p) return inflate_entry(r, deflated, a, ret, why);
     struct api_log_entry *e = parse(entry.p, entry.n, a, why);
     if (!e) return ERR_CORRUPT;
-    return e->frame ? corrupt(why, "an entry is framed twice") : finish_entry(e, a, ret, why);
+    return e->frame ? entry_corrupt(why, "an entry is framed twice") : finish_entry(e, a, ret, why);
 }
 
 int entry_reader_feed(struct entry_reader *r, const void *record, size_t n, struct arena *a,

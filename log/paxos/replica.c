@@ -351,15 +351,10 @@ void replica_step(struct replica *r, const struct message *request, const struct
     assert(r->begin <= r->end + 1);
 }
 
-void replica_set_status(struct replica *r, enum replica_status status, struct replica_output *out)
-{
-    *out = (struct replica_output){ .store_metadata = true };
-    r->status = status;
-}
-
 void replica_set_metadata(struct replica *r, enum replica_status status, uint64_t promised, struct replica_output *out)
 {
     assert(promised >= r->promised);
-    replica_set_status(r, status, out);
+    *out = (struct replica_output){ .store_metadata = true };
+    r->status = status;
     r->promised = promised;
 }

@@ -57,9 +57,7 @@ bool replica_reads(const struct replica *r, const struct message *request, uint6
  * did. */
 void replica_step(struct replica *r, const struct message *request, const struct action *record,
                   struct replica_output *out);
-/* Changes the status, during recovery. */
-void replica_set_status(struct replica *r, enum replica_status status, struct replica_output *out);
-/* The same, and adopts a promise, which must not be lower than the replica's own. */
+/* Changes the status, during recovery, and adopts a promise, which must not be lower than the replica's own. */
 void replica_set_metadata(struct replica *r, enum replica_status status, uint64_t promised, struct replica_output *out);
 
 /* A reader still wants the positions from `unread` on; UINT64_MAX: none, as after replica_init(). A truncation is
