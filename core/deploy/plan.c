@@ -16,7 +16,6 @@
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
-#include "core/update/request.h"
 #include "core/routes/routes.h"
 
 struct str deployment_error(const struct api_response *r, struct arena *a)

@@ -1,9 +1,7 @@
 #include "core/destruction/inventory.h"
 
 #include "core/base/map.h"
-#include "core/jobs/checks.h"
 #include "core/jobs/job_configs.h"
-#include "core/record/record.h"
 #include "core/release/release_impl.h"
 #include "core/store/secret_records.h"
 #include "core/store/volume_records.h"

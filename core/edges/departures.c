@@ -10,7 +10,6 @@
 #include "core/tasks/kills.h"
 
 #include <assert.h>
-#include <ctype.h>
 
 enum {
     MAX_DEPARTURES = 1000, /* further tasks get their whole delay */

@@ -9,7 +9,6 @@
 #include "core/placement/probe_tasks.h"
 #include "core/placement/queue/secrets.h"
 #include "core/placement/volumes/transfer_tasks.h"
-#include "core/record/images.h"
 #include "core/store/new_tasks.h"
 #include "core/store/operation_records.h"
 #include "core/tasks/downloads.h"

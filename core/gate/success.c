@@ -12,7 +12,6 @@
 #include "core/tasks/health.h"
 #include "core/tasks/pulling.h"
 #include "core/tasks/unconfirmed.h"
-#include "core/thrift/job_options.h"
 #include "core/volumes/copies.h"
 
 #include <assert.h>

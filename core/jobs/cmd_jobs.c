@@ -12,7 +12,6 @@
 #include "core/sched/plan.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/tasks.h"
-#include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/routes/passwords.h"
 

@@ -1,12 +1,8 @@
 /* getRoleSummary, getJobSummary, getJobs, getConfigSummary, getTierConfigs. */
 #include "core/base/limits.h"
-#include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/ranges.h"
 #include "core/sched/read.h"
-#include "core/thrift/job_key.h"
-
-#include <assert.h>
 
 /* ---------------- roles ---------------- */
 

@@ -1,7 +1,6 @@
 #include "core/jobs/kept_paths.h"
 
 #include "core/jobspec/jobspec.h"
-#include "core/launch/host_paths.h"
 #include "core/launch/sandbox.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"

@@ -3,14 +3,11 @@
 #include "core/base/buf.h"
 #include "core/base/text.h"
 #include "core/jobs/host_access.h"
-#include "core/launch/sandbox.h"
 #include "core/launch/size.h"
 #include "core/tasks/launch_notices.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
-
-#include <assert.h>
 
 /* ---------------- the task, in Aurora's order ---------------- */
 

@@ -3,8 +3,6 @@
 #include "core/launch/placeholders.h"
 #include "core/launch/task_group.h"
 
-#include <ctype.h>
-
 /* Mesos's least CPU share. */
 enum { MIN_LIMIT_MILLI_CPUS = 10 };
 

@@ -3,7 +3,6 @@
 #include "core/launch/sandbox.h"
 #include "core/launch/script.h"
 #include "core/thrift/task_data.h"
-#include "core/thrift/value.h"
 
 #include "scripts.gen.h"
 

@@ -1,6 +1,5 @@
 #include "core/maintenance/calendar.h"
 
-#include "core/base/alloc.h"
 #include "core/base/map.h"
 #include "core/thrift/thrift.h"
 

@@ -3,7 +3,6 @@
 #include "core/record/record_impl.h"
 
 #include "core/base/map.h"
-#include "core/tasks/tasks.h"
 
 #include <assert.h>
 

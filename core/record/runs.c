@@ -4,7 +4,6 @@
 
 #include "core/base/text.h"
 #include "core/tasks/stop_cause.h"
-#include "core/tasks/tasks.h"
 #include "core/tasks/time_limit.h"
 
 #include <assert.h>

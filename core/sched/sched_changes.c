@@ -2,8 +2,6 @@
 #include "core/base/buf.h"
 #include "core/sched/sched_impl.h"
 
-#include <assert.h>
-
 /* Either a task or a host has changed. */
 struct change {
     struct task_changed task; /* .task is NULL for a host */

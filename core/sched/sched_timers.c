@@ -2,8 +2,6 @@
 #include "core/base/limits.h"
 #include "core/sched/sched_impl.h"
 
-#include <assert.h>
-
 void sched_timer_set(struct sched *s, struct sched_timer *t, enum timer_needs needs, int64_t delay_ms,
                      sched_timer_fn fire)
 {

@@ -10,7 +10,6 @@
 #include "core/status/older_secrets.h"
 #include "core/status/secret_watch.h"
 #include "core/store/secret_records.h"
-#include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/launch_notices.h"
 

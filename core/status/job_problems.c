@@ -21,8 +21,6 @@
 #include "core/volumes/volume_use.h"
 #include "core/volumes/volumes.h"
 
-#include <assert.h>
-
 enum {
     MINUTE_MS = 60 * 1000,
     HOUR_MS = 60 * MINUTE_MS,

@@ -1,5 +1,4 @@
 /* getJobReports: the status and the tasks of many jobs in one call. */
-#include "core/jobs/checks.h"
 #include "core/sched/read.h"
 #include "core/status/status.h"
 #include "core/store/answer_tasks.h"

@@ -22,7 +22,6 @@
 #include "core/tasks/group_status.h"
 #include "core/tasks/health.h"
 #include "core/tasks/unconfirmed.h"
-#include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/update/canary.h"

@@ -3,7 +3,6 @@
 #include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/placement/queue/secrets.h"
-#include "core/record/record.h"
 #include "core/sched/group_support.h"
 #include "core/store/secret_records.h"
 #include "core/volumes/volumes.h"

@@ -1,7 +1,6 @@
 /* Evaluation of TaskQuery. The criterion that leaves the fewest tasks is the index; each of its tasks is compared with
  * the other criteria, which costs the same however many elements they have. */
 #include "core/base/order.h"
-#include "core/thrift/job_key.h"
 #include "core/store/store_impl.h"
 
 #include <assert.h>

@@ -3,7 +3,6 @@
 #include "core/thrift/job_key.h"
 #include "core/store/store_impl.h"
 
-#include <assert.h>
 #include <utlist.h>
 
 static struct str update_key_text(const struct api_job_update_key *key, struct arena *a)

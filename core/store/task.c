@@ -1,6 +1,5 @@
 #include "core/store/task.h"
 
-#include "core/launch/plan.h"
 #include "core/store/task_status.h"
 
 #include <assert.h>

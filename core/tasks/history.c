@@ -11,7 +11,6 @@
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 
-#include <assert.h>
 #include <utlist.h>
 
 struct ended_task {

@@ -5,7 +5,6 @@
 #include "core/json/jsonin.h"
 #include "core/launch/plan.h"
 #include "core/tasks/availability.h"
-#include "core/tasks/tasks.h"
 #include "core/thrift/availability_options.h"
 #include "core/thrift/command_task.h"
 

@@ -5,7 +5,6 @@
 #include "core/store/task.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/status.h"
-#include "core/tasks/tasks.h"
 
 #define FETCH_FAILED "Failed to fetch all URIs"
 /* All that the executor of a group may report after a failed fetch: the agent kills the process that waits to start

@@ -1,7 +1,6 @@
 #include "core/thrift/value.h"
 
 #include "core/base/err.h"
-#include "core/base/limits.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,5 +1,4 @@
 /* Finds out what one instance needs, and asks the engine (core/gate) for it. */
-#include "core/gate/surge.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/placement.h"
 #include "core/store/task.h"

@@ -16,8 +16,6 @@
 #include "core/update/update.h"
 #include "core/routes/passwords.h"
 
-#include <assert.h>
-
 /* ---------------- getJobUpdateDiff ---------------- */
 
 static struct api_config_group *show_groups(struct command *c, struct task_list l, uint32_t *ret_n)

@@ -3,7 +3,6 @@
 #include "core/record/record.h"
 #include "core/update/engine.h"
 
-#include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/gate/gate.h"

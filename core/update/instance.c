@@ -2,9 +2,7 @@
 
 #include "core/placement/fit/filter.h"
 #include "core/placement/placement.h"
-#include "core/store/task.h"
 #include "core/tasks/availability.h"
-#include "core/thrift/thrift.h"
 
 enum instance_verdict instance_judge(const struct task *t, const struct config *target, enum replacement_stage stage)
 {

@@ -4,7 +4,6 @@
 #include "core/jobs/per_agent_jobs.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/thrift/job_options.h"
-#include "core/update/replacement.h"
 
 /* ---------------- settings, in Aurora's order ---------------- */
 

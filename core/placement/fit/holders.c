@@ -7,14 +7,12 @@
 #include "core/placement/fit/retained.h"
 #include "core/placement/placement_impl.h"
 #include "core/tasks/reconcile.h"
-#include "core/tasks/tasks.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 #include "core/volumes/volumes.h"
 
 #include <assert.h>
-#include <utlist.h>
 
 enum {
     PREDECESSOR_LOOKS = 64, /* how many terminal tasks of a job are searched for a predecessor */
