@@ -17,7 +17,6 @@
 #include "core/sched/command.h"
 #include "core/secrets/commands.h"
 #include "core/status/status.h"
-#include "core/status/traffic_calls.h"
 #include "core/thrift/value.h"
 #include "core/tokens/commands.h"
 #include "core/transfer/transfer.h"

@@ -29,9 +29,7 @@ static bool is_complete(const struct api_feature_record *r)
 bool certificate_is_readable(const struct sched *s, const struct api_feature_record *r)
 {
     if (!is_complete(r)) return false;
-    for (uint32_t i = 0; i < s->certificates->n_keys; i++)
-        if (str_eq(s->certificates->key_ids[i], r->sealed->key_id)) return true;
-    return false;
+    return strs_contain(s->certificates->key_ids, s->certificates->n_keys, r->sealed->key_id);
 }
 
 /* What an earlier leader has sealed with a key in its memory counts as absent. Other keys may return. */

@@ -153,7 +153,8 @@ void cmd_start_cron_job(struct command *c)
     if (!j)
         no_cron_job(c, key, "Failed to start cron job - ");
     else if (!cron_keys_agree(j))
-        REJECT(c, "taskConfig.job of the stored template must equal its key %s. Schedule the job again.", j->text);
+        REJECT(c, "taskConfig.job of the stored template must equal its key %s. Schedule the job again.",
+               j->by_text.key.p);
     else
         start_run(c, j);
 }

@@ -110,32 +110,24 @@ static void on_tick(struct sched *s, struct sched_timer *t)
 
 struct cron_job *cron_job_find(const struct sched *s, struct str job)
 {
-    struct map_link *l = map_find(&s->cron->jobs, job);
-    return l ? container_of(l, struct cron_job, by_text) : NULL;
-}
-
-static struct cron_job *add_job(struct sched *s, struct str text)
-{
-    struct cron_job *j = xcalloc(1, sizeof(*j) + text.n + 1);
-    memcpy(j->text, text.p, text.n);
-    map_add(&s->cron->jobs, &j->by_text, (struct str){ j->text, text.n });
-    return j;
+    return (struct cron_job *)map_find(&s->cron->jobs, job);
 }
 
 static struct cron_job *put(struct sched *s, const struct job *job)
 {
     struct cron_job *j = cron_job_find(s, job->text);
-    if (!j) j = add_job(s, job->text);
+    if (!j) j = map_add_new(&s->cron->jobs, job->text, sizeof(*j));
     j->job = job;
     j->zone = cron_zone_of(s, job->cron);
     if (!j->zone) {
         cron_count(s, CRON_LAUNCH_FAILURES);
-        logline(LOG_WARN, "time-zone-unknown", "job=%s reason=\"it does not run; install tzdata\"", j->text);
+        logline(LOG_WARN, "time-zone-unknown", "job=%s reason=\"it does not run; install tzdata\"", j->by_text.key.p);
     }
     j->schedule = (struct schedule){ 0 };
     if (schedule_parse(job->cron->cron_schedule, &j->schedule) == 0) return j;
     cron_count(s, CRON_LAUNCH_FAILURES);
-    logline(LOG_WARN, "cron-schedule-invalid", "job=%s schedule=%s", j->text, log_value(job->cron->cron_schedule).text);
+    logline(LOG_WARN, "cron-schedule-invalid", "job=%s schedule=%s", j->by_text.key.p,
+            log_value(job->cron->cron_schedule).text);
     return j;
 }
 
@@ -151,8 +143,7 @@ void cron_job_remove(struct sched *s, struct cron_job *j)
 {
     timers_cancel(&s->cron->times, &j->next);
     sched_timer_cancel(s, &j->waiting);
-    map_remove(&s->cron->jobs, &j->by_text);
-    free(j);
+    map_delete(&s->cron->jobs, j);
 }
 
 static int64_t cron_next_run(const struct sched *s, struct str job)

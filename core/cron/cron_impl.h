@@ -8,7 +8,8 @@
 
 /* There is one for each stored template while this process leads. */
 struct cron_job {
-    const struct job *job; /* in the store, as long as the template is */
+    struct map_link by_text; /* first member; role/environment/name */
+    const struct job *job;   /* in the store, as long as the template is */
     struct schedule schedule;
     const struct zone *zone;
     struct timer next; /* in cron.times; not set if the schedule never comes */
@@ -16,8 +17,6 @@ struct cron_job {
     struct sched_timer waiting;
     bool is_at_gate; /* it may not kill them yet */
     int64_t backoff_ms;
-    struct map_link by_text; /* role/environment/name */
-    char text[];
 };
 
 enum cron_counter {

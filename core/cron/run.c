@@ -27,7 +27,7 @@ static uint32_t active_tasks(const struct job *job)
 static void log_failure(struct sched *s, const struct cron_job *j, const char *reason)
 {
     cron_count(s, CRON_LAUNCH_FAILURES);
-    logline(LOG_WARN, "cron-run-failed", "job=%s reason=%s", j->text, reason);
+    logline(LOG_WARN, "cron-run-failed", "job=%s reason=%s", j->by_text.key.p, reason);
     record_run_not_created(s, &j->job->key,
                            arena_strf(&s->step.scratch, "Its tasks could not be created (%s).", reason));
 }
@@ -206,8 +206,9 @@ void cron_trigger(struct sched *s, struct cron_job *j, bool even_if_blocked)
     if (even_if_blocked) cron_leave_gate(s, j);
 
     bool starting = effect == TRIGGER_IS_REDUNDANT;
-    logline(LOG_INFO, "cron-triggered", "job=%s active=%u policy=%s starting=%s", j->text, active_tasks(j->job),
-            kills_existing(j->job->cron) ? "KILL_EXISTING" : "CANCEL_NEW", starting ? "true" : "false");
+    logline(LOG_INFO, "cron-triggered", "job=%s active=%u policy=%s starting=%s", j->by_text.key.p,
+            active_tasks(j->job), kills_existing(j->job->cron) ? "KILL_EXISTING" : "CANCEL_NEW",
+            starting ? "true" : "false");
     cron_count(s, starting ? CRON_CONCURRENT_RUNS : CRON_TRIGGERS);
     if (starting) return;
     if (effect == TRIGGER_BEGINS) {

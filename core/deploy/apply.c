@@ -6,16 +6,15 @@
 #include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
-#include "core/jobs/docker_owner.h"
-#include "core/jobs/per_agent_jobs.h"
 #include "core/jobs/kept_paths.h"
+#include "core/jobs/per_agent_jobs.h"
 #include "core/jobs/surge_preview.h"
-#include "core/jobs/unplaceable.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/names.h"
-#include "core/placement/queue/secret_warnings.h"
+#include "core/placement/queue/secrets.h"
 #include "core/record/instances.h"
 #include "core/record/record.h"
+#include "core/routes/passwords.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/store/job_names.h"
@@ -26,7 +25,6 @@
 #include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
-#include "core/routes/passwords.h"
 
 static bool stays_at_zero(const struct deployment *d, struct command *c)
 {

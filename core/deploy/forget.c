@@ -38,7 +38,7 @@ static enum slice forget_batch(struct sched *s, struct long_command *l)
 
     for (const struct task *t; j && (t = store_job_last_terminal(j)); j = store_job(s->store, l->job)) {
         if (long_command_slice_full(s, t->id.n + 1)) return SLICE_MORE;
-        tasks_delete(s, &t->id, 1, "forget-job");
+        task_delete(s, t->id, "forget-job");
     }
     if (remove_some_updates(s, l->job)) return SLICE_MORE;
     record_remove_job(s, l->job);

@@ -7,7 +7,6 @@
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/explain/capacity.h"
 #include "core/placement/explain/earlier_plans.h"
-#include "core/quota/idle_volumes.h"
 #include "core/quota/quota.h"
 #include "core/record/facts.h"
 #include "core/record/record.h"
@@ -45,8 +44,7 @@ static void add_field(struct api_job_diff *diff, struct api_field_diff field, st
 /* One diff for each config that is replaced, within the limits. If none is, one for the job as a whole. */
 static void add_diffs(const struct deployment *d, struct command *c, struct api_plan_job_result *plan)
 {
-    plan->has_diffs = true;
-    plan->diffs = ARENA_ARRAY(c->a, struct api_job_diff, LIMIT_PLAN_DIFFS);
+    THRIFT_SET(plan, diffs, ARENA_ARRAY(c->a, struct api_job_diff, LIMIT_PLAN_DIFFS));
     struct config_groups groups = config_groups(d->update.diff.changed, c->a);
     struct api_job_configuration before = *d->job;
     if (d->action != API_DEPLOY_ACTION_NONE) before.instance_count = plan->updated + plan->removed + plan->unchanged;

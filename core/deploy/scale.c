@@ -1,15 +1,20 @@
 /* scaleJob. Afterwards the instances are 0 to N-1. It adds or kills them directly, because an update would lock the
- * job for as long as one of them is pending. Scaling makes no version. */
+ * job for as long as one of them is pending. Scaling makes no version.
+ *
+ * Scaling down keeps the lowest instance numbers, so that a job has no gaps. Placement spreads every prefix of them
+ * (core/placement/assign/spread.c), but cannot know which of them will be available. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
-#include "core/deploy/scale_down.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/record/record.h"
 #include "core/sched/plan.h"
 #include "core/store/volume_records.h"
+#include "core/tasks/availability.h"
 #include "core/thrift/job_key.h"
+
+#include <assert.h>
 
 /* How the instances of a service become 0 to N-1. */
 struct resizing {
@@ -55,6 +60,23 @@ static void plan_resizing(struct command *c, struct call_plan *plan, struct task
         plan_add(plan, API_PLAN_STEP_KIND_KEEP, "The job is then stopped. It can be started again as it was.");
     else
         plan_add(plan, API_PLAN_STEP_KIND_KEEP, "No instance is restarted.");
+}
+
+/* Returns false, with an error in the response, if the service has available instances, and none of them is among the
+ * first `count` of `present`, which is in the order of instances. Scaling to 0 is always allowed. */
+static bool scale_keeps_available(struct command *c, struct task_list present, int32_t count)
+{
+    assert(count >= 0);
+    uint32_t first = 0;
+    while (first < present.n && !task_is_available(c->s, present.v[first])) first++;
+    if (!count || first == present.n || first < (uint32_t)count) return true;
+
+    const struct task *lowest = present.v[0];
+    return REJECT(c,
+                  "Job %s would have no available instance with instances=%d: scaling keeps the lowest numbers, "
+                  "and instance %d %s. Repair it first, or keep at least %u instances.",
+                  job_key_text(task_job(lowest), c->a).p, count, lowest->instance_id,
+                  task_why_unavailable(c->s, lowest), first + 1);
 }
 
 /* Kills the instances from `count` on. */

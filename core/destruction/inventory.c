@@ -1,7 +1,6 @@
 #include "core/destruction/inventory.h"
 
 #include "core/base/map.h"
-#include "core/jobs/job_configs.h"
 #include "core/release/release_impl.h"
 #include "core/store/secret_records.h"
 #include "core/store/volume_records.h"
@@ -41,9 +40,8 @@ static void uses_release(struct uses *u)
     map_clear(&u->hosts);
 }
 
-static void note_config(const struct api_task_config *task, void *arg)
+static void note_config(const struct api_task_config *task, struct uses *u)
 {
-    struct uses *u = arg;
     struct arena a = { 0 };
     const struct launch_plan *plan = launch_plan_make(task, &a);
     for (uint32_t i = 0; i < storage_count(plan); i++)
@@ -58,6 +56,28 @@ static void note_config(const struct api_task_config *task, void *arg)
         if (map_count(&u->hosts) < MAX_HOSTS) add_name(&u->hosts, routes.v[i].host, u->arena);
     }
     arena_release(&a);
+}
+
+/* Notes the configs that the job runs, or will run without another deployment: those of its active tasks, of its
+ * schedule, of both sides of its active update, and the one that it was stopped with. A config may come twice. */
+static void note_job(const struct sched *s, const struct job *j, struct uses *u)
+{
+    const struct config *last = NULL;
+    for (const struct task *t = NULL; (t = store_job_previous(j, t)); last = t->config)
+        if (t->config != last) note_config(t->config->api, u);
+
+    if (j->cron) note_config(j->cron->task_config, u);
+
+    /* A stopped job has no task, and neither has a per-agent job while no agent is eligible. */
+    if (job_is_stopped(j) || job_follows_agents(j)) {
+        const struct api_task_config *task = record_job(s, j->record).task_config;
+        if (task) note_config(task, u);
+    }
+
+    if (!j->active_update) return;
+    const struct api_job_update_instructions *in = j->active_update->update->instructions;
+    if (in->desired_state) note_config(in->desired_state->task, u);
+    for (uint32_t i = 0; i < in->n_initial_state; i++) note_config(in->initial_state[i].task, u);
 }
 
 /* Whether the text has the name, perhaps with a character of it as an escape of JSON. */
@@ -126,7 +146,7 @@ static bool note_member(const struct job *j, void *arg)
     struct inventory *k = arg;
     if (!is_examined(k, j) || !is_member(k, &j->key)) return true;
 
-    job_each_config(k->s, j, note_config, &k->own);
+    note_job(k->s, j, &k->own);
     struct job_versions all = store_job_versions(k->s->store, &j->key);
     for (uint32_t i = 0; i < all.n; i++) note_config(all.v[i]->job->task_config, &k->own);
     return true;
@@ -158,7 +178,7 @@ static bool note_neighbor(const struct job *j, void *arg)
     if (!is_examined(k, j) || is_own_job(k, &j->key)) return true;
 
     store_fetch_job_versions(k->s->store, &j->key);
-    job_each_config(k->s, j, note_config, &k->others);
+    note_job(k->s, j, &k->others);
     note_versions_of_neighbor(k, j);
     return true;
 }

@@ -27,9 +27,7 @@ static void want_port(struct port_names *names, const struct api_route *route)
     names->routes.v[names->routes.n++] = *route;
     names->has_password |= route->password_secret.p != NULL;
     if (!route->port.p || names->n == LIMIT_JOB_ROUTES) return;
-    for (uint32_t i = 0; i < names->n; i++)
-        if (str_eq(names->wanted[i], route->port)) return;
-    names->wanted[names->n++] = route->port;
+    if (!strs_contain(names->wanted, names->n, route->port)) names->wanted[names->n++] = route->port;
 }
 
 static int32_t port_number(const struct task *t, struct str name)

@@ -6,6 +6,7 @@
  *
  * A question that is lost with the leader is asked again by the next one. */
 #include "core/base/err.h"
+#include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
@@ -24,13 +25,13 @@ struct question {
     struct replacement *line;            /* those that wait for the answer in order to ask */
     struct str url, status_key, task_id; /* in arena */
     struct arena arena;
-    struct question *next; /* in the queue */
-    UT_hash_handle hh;     /* by url */
+    struct question *prev, *next; /* in the queue */
+    UT_hash_handle hh;            /* by url */
 };
 
 struct coordinators {
     struct question *asked;
-    struct question *queue, **queue_end; /* those that wait because many others are in progress */
+    struct question *queue; /* those that wait because many others are in progress */
     uint32_t n_sent;
     uint64_t last_id;
     struct stat *attempts, *success, *errors, *user_errors, *starvation;
@@ -40,7 +41,6 @@ void coordinators_init(struct sched *s)
 {
     struct coordinators *c = s->gate->coordinators = xcalloc(1, sizeof(*c));
     assert(s->config.max_parallel_coordinated_maintenance > 0);
-    c->queue_end = &c->queue;
     c->attempts = stats_int(s->stats, "sla_coordinator_attempts");
     c->success = stats_int(s->stats, "sla_coordinator_success");
     c->errors = stats_int(s->stats, "sla_coordinator_errors");
@@ -132,8 +132,7 @@ static void send_queued(struct sched *s)
     struct coordinators *c = s->gate->coordinators;
     while (c->queue && c->n_sent < s->config.max_parallel_coordinated_maintenance) {
         struct question *q = c->queue;
-        c->queue = q->next;
-        if (!c->queue) c->queue_end = &c->queue;
+        DL_DELETE(c->queue, q);
         const struct task *t = active_task(s, q);
         if (t) {
             send(s, q, t);
@@ -155,8 +154,7 @@ static void add_question(struct sched *s, struct replacement *r, const struct ap
     q->status_key = arena_str(&q->arena, p->status_key.p ? p->status_key : STR("drain"));
     q->task_id = arena_str(&q->arena, r->task->id);
     HASH_ADD_KEYPTR(hh, c->asked, q->url.p, q->url.n, q);
-    *c->queue_end = q;
-    c->queue_end = &q->next;
+    DL_APPEND(c->queue, q);
 }
 
 static void ask(struct sched *s, struct replacement *r, const struct api_coordinator_sla_policy *p)

@@ -2,7 +2,6 @@
 
 #include "core/base/limits.h"
 #include "core/base/order.h"
-#include "core/jobs/docker_owner.h"
 #include "core/jobs/kept_paths.h"
 #include "core/jobs/volume_commands.h"
 #include "core/placement/offers/resources.h"

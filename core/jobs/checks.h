@@ -41,4 +41,15 @@ struct task_list job_active_tasks(struct sched *s, const struct api_job_key *key
 void job_kill(struct sched *s, const struct api_job_key *key, struct str message, const char *cause,
               enum api_stop_cause planned);
 
+/* unplaceable.c */
+/* Returns false, with an error in the response, if -reject_unplaceable_jobs is set and it is certain that an instance
+ * of this valid job could never start. A job that only has to wait for other tasks is allowed. */
+bool job_can_be_placed(struct command *c, const struct api_job_configuration *job);
+
+/* docker_owner.c */
+/* For every call: gives the task -executor_user if its job has had that owner. */
+void docker_owner_keep(struct command *c, struct api_task_config *task);
+/* For a job file: also if the role has owned nothing of the job. The task need not be valid. */
+void docker_owner_choose(struct command *c, struct api_task_config *task);
+
 #endif

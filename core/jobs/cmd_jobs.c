@@ -5,7 +5,6 @@
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/per_agent_jobs.h"
-#include "core/jobs/unplaceable.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"

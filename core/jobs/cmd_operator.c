@@ -73,8 +73,7 @@ static enum slice prune_slice(struct sched *s, struct long_command *l)
         p->query->n_task_ids = ids.n;
         struct task_list found = store_query(s->store, p->query, &s->step.scratch);
         for (uint32_t i = 0; i < found.n; i++)
-            if (status_in(found.v[i]->status, p->statuses))
-                p->pruned += tasks_delete(s, &found.v[i]->id, 1, "prune-tasks");
+            if (status_in(found.v[i]->status, p->statuses)) p->pruned += task_delete(s, found.v[i]->id, "prune-tasks");
     }
     return prune_is_over(p) ? SLICE_LAST : SLICE_MORE;
 }
@@ -91,15 +90,6 @@ static void prune_release(struct sched *s, struct long_command *l)
 
 static const struct long_command_kind prune_kind = { prune_slice, prune_finish, prune_release };
 
-/* All ended tasks if the query names no states. */
-static uint32_t wanted_statuses(const struct api_task_query *q)
-{
-    uint32_t set = q->n_statuses ? 0 : TASKS_TERMINAL;
-    for (uint32_t i = 0; i < q->n_statuses; i++)
-        if ((unsigned)q->statuses[i] < TASK_STATES) set |= STATUS_BIT(q->statuses[i]);
-    return set;
-}
-
 void cmd_prune_tasks(struct command *c)
 {
     const struct api_task_query *sent = ((const struct api_prune_tasks_args *)c->args)->query;
@@ -107,7 +97,7 @@ void cmd_prune_tasks(struct command *c)
         command_fail_blank(c);
         return;
     }
-    uint32_t statuses = wanted_statuses(sent);
+    uint32_t statuses = sent->n_statuses ? query_statuses(sent) : TASKS_TERMINAL;
     if (statuses & TASKS_ACTIVE) {
         command_fail(c, command_argument_error(c), "Tasks in non-terminal state cannot be pruned.");
         return;

@@ -1,4 +1,8 @@
-#include "core/jobs/docker_owner.h"
+/* Who owns the sandbox and the volume of a `docker` job whose file does not say (OPTION_DOCKER_OWNER).
+ *
+ * With -executor_user as the owner, the role needs no account. But an image whose USER has the role's id writes both as
+ * their owner, and the scheduler cannot see that id. So a job keeps the owner that it has had. */
+#include "core/jobs/checks.h"
 
 #include "core/launch/plan.h"
 #include "core/store/job_versions.h"

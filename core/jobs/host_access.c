@@ -1,4 +1,5 @@
-#include "core/jobs/host_access.h"
+/* Admits the parts of a task that can reach its agent: Docker parameters and `volumes`. */
+#include "core/jobs/validate.h"
 
 #include "core/base/text.h"
 #include "core/launch/docker_parameters.h"
@@ -26,8 +27,7 @@ static void prepend_defaults(struct validation *v, struct api_docker_container *
     }
     for (uint32_t i = 0; i < d->n_parameters; i++) all[n++] = d->parameters[i];
 
-    d->has_parameters = true;
-    d->parameters = all;
+    THRIFT_SET(d, parameters, all);
     d->n_parameters = n;
 }
 

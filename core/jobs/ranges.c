@@ -19,13 +19,6 @@ void ranges_add(struct ranges *r, int32_t first, int32_t last, struct arena *a)
     r->v[r->n++] = (struct api_range){ .has_first = true, .first = first, .has_last = true, .last = last };
 }
 
-bool ranges_have(const struct api_range *v, uint32_t n, int32_t id)
-{
-    for (uint32_t i = 0; i < n; i++)
-        if (v[i].first <= id && id <= v[i].last) return true;
-    return false;
-}
-
 uint64_t ranges_count(const struct ranges *r)
 {
     uint64_t n = 0;

@@ -12,7 +12,6 @@ struct ranges {
 
 /* Appends the ids from `first` to `last`, which must be greater than all others. */
 void ranges_add(struct ranges *r, int32_t first, int32_t last, struct arena *a);
-bool ranges_have(const struct api_range *v, uint32_t n, int32_t id);
 /* The number of ids. */
 uint64_t ranges_count(const struct ranges *r);
 

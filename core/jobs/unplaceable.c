@@ -1,6 +1,6 @@
-#include "core/jobs/unplaceable.h"
-
+/* -reject_unplaceable_jobs: one server never gets another agent, so a job that cannot fit would wait for ever. */
 #include "core/jobs/checks.h"
+
 #include "core/placement/fit/fit.h"
 #include "core/placement/fit/kept_ports.h"
 #include "core/store/config_ports.h"

@@ -2,7 +2,6 @@
 
 #include "core/base/buf.h"
 #include "core/base/text.h"
-#include "core/jobs/host_access.h"
 #include "core/launch/size.h"
 #include "core/tasks/launch_notices.h"
 #include "core/thrift/command_task.h"
@@ -10,13 +9,6 @@
 #include "core/thrift/job_options.h"
 
 /* ---------------- the task, in Aurora's order ---------------- */
-
-static const struct tier_setting *tier_named(const struct sched_config *c, struct str name)
-{
-    for (uint32_t i = 0; i < c->n_tiers; i++)
-        if (str_eq(c->tiers[i].name, name)) return &c->tiers[i];
-    return NULL;
-}
 
 static bool check_length(struct validation *v, const char *field, struct str name)
 {
@@ -33,8 +25,7 @@ static bool check_tier(struct validation *v, struct api_task_config *t)
     if (!t->tier.p) t->tier = arena_str(v->arena, v->config->default_tier);
     const struct tier_setting *tier = tier_named(v->config, t->tier);
     if (!tier) return FAIL(v, "Invalid tier '%.*s' in TaskConfig.", STR_ARG(t->tier));
-    t->has_production = true;
-    t->production = !tier->preemptible && !tier->revocable;
+    THRIFT_SET(t, production, !tier->preemptible && !tier->revocable);
     return true;
 }
 

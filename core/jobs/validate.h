@@ -25,4 +25,11 @@ bool validate_task(struct validation *v, struct api_task_config *task, int32_t i
 /* -allowed_job_environments. The key must be valid. */
 bool validate_environment(struct validation *v, const struct api_job_key *key);
 
+/* ---- host_access.c: each function returns false with v->message, which begins with Aurora's ---- */
+
+/* Also adds -default_docker_parameters. */
+bool admit_docker_parameters(struct validation *v, struct api_docker_container *d);
+/* For a task that has `volumes`. */
+bool admit_host_paths(struct validation *v, const struct api_task_config *t);
+
 #endif

@@ -4,17 +4,12 @@
 #include <float.h>
 #include <stdlib.h>
 
-static int compare_names(const void *a, const void *b)
-{
-    return str_cmp((*(const struct node *const *)a)->name, (*(const struct node *const *)b)->name);
-}
-
 /* The elements of a list in their order, or the fields of an object by name. */
 static const struct node **ordered_children(const struct node *n, uint32_t count, struct arena *a)
 {
     const struct node **children = ARENA_ARRAY(a, const struct node *, count), **next = children;
     for (const struct node *child = n->first; child; child = child->next) *next++ = child;
-    if (n->kind == NODE_OBJECT) qsort(children, count, sizeof(struct node *), compare_names);
+    if (n->kind == NODE_OBJECT) qsort(children, count, sizeof(struct node *), compare_node_names);
     return children;
 }
 

@@ -102,6 +102,8 @@ void field_write(const struct draft *d, const struct field *f, const char *name,
 /* The entries of an object in the order of their names, without repeated ones, and then NULL. Stored lists have this
  * order, so that the order in a file restarts nothing. */
 const struct node **entries_by_name(const struct draft *d, const struct node *object);
+/* For qsort() on pointers to nodes. */
+int compare_node_names(const void *a, const void *b);
 /* For messages about a value below a field whose keys the user chooses: ports.http.host. */
 const char *entry_field_name(const struct draft *d, const struct node *n);
 const struct field *field_named(const char *name);

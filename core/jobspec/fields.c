@@ -101,7 +101,7 @@ void fields_read(struct draft *d, const struct field *group, const struct node *
     }
 }
 
-static int compare_names(const void *a, const void *b)
+int compare_node_names(const void *a, const void *b)
 {
     return str_cmp((*(const struct node *const *)a)->name, (*(const struct node *const *)b)->name);
 }
@@ -112,7 +112,7 @@ const struct node **entries_by_name(const struct draft *d, const struct node *ob
     size_t count = 0;
     for (const struct node *n = object->first; n; n = n->next)
         if (!n->is_repeated) entries[count++] = n;
-    qsort((void *)entries, count, sizeof(const struct node *), compare_names);
+    qsort((void *)entries, count, sizeof(const struct node *), compare_node_names);
     return entries;
 }
 

@@ -216,8 +216,7 @@ static void read_volumes(struct draft *d, const struct field *f, const struct no
                          (mode.n || strcasecmp(volume->container_path.p, "ro") != 0);
         if (!has_paths) report_mismatch(d, f, item, f->type->expected);
         if (mesos) warn_of_named_volume(d, n->parent, item, volume->host_path);
-        volume->has_mode = true;
-        volume->mode = read_only ? API_MODE_RO : API_MODE_RW;
+        THRIFT_SET(volume, mode, read_only ? API_MODE_RO : API_MODE_RW);
     }
 }
 

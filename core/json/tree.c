@@ -3,6 +3,7 @@
 #include "core/base/text.h"
 #include "core/json/jsonin.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 struct parser {

@@ -51,24 +51,17 @@ enum launch_names launch_names_of(const struct launch_plan *plan)
 
 /* ---------------- spelling ---------------- */
 
-static struct str folded(struct str name, struct arena *a)
-{
-    char *text = arena_alloc(a, name.n + 1);
-    for (uint32_t i = 0; i < name.n; i++) text[i] = name_fold(name.p[i]);
-    text[name.n] = 0;
-    return (struct str){ text, name.n };
-}
-
 struct str launch_search_domain(const struct api_job_key *key, struct str domain, struct arena *a)
 {
     assert(domain.n > 0);
     if (domain.p[domain.n - 1] == '.') domain.n--;
-    return arena_strf(a, "%s.%s.%.*s", folded(key->environment, a).p, folded(key->role, a).p, STR_ARG(domain));
+    return arena_strf(a, "%s.%s.%.*s", name_folded(key->environment, a).p, name_folded(key->role, a).p,
+                      STR_ARG(domain));
 }
 
 struct str launch_dns_name(const struct api_job_key *key, struct str domain, struct arena *a)
 {
-    return arena_strf(a, "%s.%s", folded(key->name, a).p, launch_search_domain(key, domain, a).p);
+    return arena_strf(a, "%s.%s", name_folded(key->name, a).p, launch_search_domain(key, domain, a).p);
 }
 
 static bool is_label(struct str label, bool is_for_docker)

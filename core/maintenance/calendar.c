@@ -1,4 +1,6 @@
-#include "core/maintenance/calendar.h"
+/* The maintenance that is scheduled in Mesos, for display. Mesos announces it in the offers of an agent and, if the
+ * agent has tasks of ours, in inverse offers, which it repeats every few seconds. */
+#include "core/maintenance/maintenance.h"
 
 #include "core/base/map.h"
 #include "core/thrift/thrift.h"

@@ -357,8 +357,7 @@ void maintenance_set_mode(struct sched *s, struct str host, enum api_maintenance
 {
     struct api_host_attributes *h =
         thrift_clone(&api_host_attributes_desc, store_host(s->store, host), &s->step.scratch);
-    h->has_mode = true;
-    h->mode = mode;
+    THRIFT_SET(h, mode, mode);
     h->absence = NULL;
     host_save(s, h);
     struct draining_host *d = host_named(s->maintenance, host);

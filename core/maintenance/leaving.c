@@ -4,6 +4,7 @@
  * gives it no new ones. The mode of the host stays as it is, since the machine may be used again without a word to us
  * once it has returned. */
 #include "core/base/limits.h"
+#include "core/launch/plan.h"
 #include "core/maintenance/maintenance_impl.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/tasks/kills.h"

@@ -9,7 +9,7 @@ struct buf;
 struct command;
 struct config;
 
-extern const struct sched_feature placement_feature, preemption_feature;
+extern const struct sched_feature placement_feature, preemption_feature, absent_hosts_feature;
 
 /* How many more available instances the task's job may lose; INT32_MAX if it has no budget, or if this task is not
  * available. Preemption asks for each possible victim, and prefers those within the budget. */

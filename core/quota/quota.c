@@ -2,7 +2,6 @@
 
 #include "core/base/buf.h"
 #include "core/base/map.h"
-#include "core/quota/idle_volumes.h"
 #include "core/sched/long_command.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/update_configs.h"
@@ -99,6 +98,33 @@ struct usage quota_used(const struct sched *s, struct str role, enum quota_class
     const struct role *r = store_role(s->store, role);
     struct usage sum = promised(s, role, class);
     if (r) usage_add(&sum, r->used[class], 1);
+    return sum;
+}
+
+/* ---------------- volumes ---------------- */
+
+/* What the quota counts for the volume, apart from the configs of this class. */
+static int64_t counted_mb(const struct sched *s, const struct api_persistent_volume *v, enum quota_class class)
+{
+    if (volume_needs_quota(s, volume_quota_class(v))) return v->size_mb;
+    if (volume_quota_class(v) != QUOTA_PROD_SHARED) return 0;
+    if (class != QUOTA_PROD_SHARED) return v->size_mb;
+    return store_volume_uncovered_mb(s->store, v);
+}
+
+struct usage idle_volumes_reused(const struct sched *s, const struct api_task_config *task,
+                                 const struct api_range *instances, uint32_t n)
+{
+    struct usage sum = { 0 };
+    if (!task_data_mb(task)) return sum;
+    enum quota_class class = config_quota_class(task);
+    for (const struct api_persistent_volume *v = store_first_job_volume(s->store, task->job); v;
+         v = store_next_volume(s->store, VOLUMES_OF_JOB, v)) {
+        if (!ranges_have(instances, n, v->instance) || store_instance_volume(s->store, v->job, v->instance) != v)
+            continue;
+        sum.disk_mb += counted_mb(s, v, class);
+        if (v->size_mb > task_data_mb(task)) sum.disk_mb -= v->size_mb - task_data_mb(task);
+    }
     return sum;
 }
 

@@ -29,6 +29,14 @@ struct usage quota_used(const struct sched *s, struct str role, enum quota_class
 /* Zero for NULL, which is the quota of a role that has none. */
 struct usage quota_amount(const struct api_resource_aggregate *quota);
 
+/* What volumes take of a quota beyond the usage of configs: idle ones (core/store/volume_records.h), and with
+ * -volumes_need_quota those of tiers that need no quota otherwise. A volume counts until it is deleted.
+ *
+ * Returns the volumes that these instances would use with this config, and which the quota counts already, less what
+ * they have above its `data.size`. The disk is negative for a config that lowers that field. */
+struct usage idle_volumes_reused(const struct sched *s, const struct api_task_config *task,
+                                 const struct api_range *instances, uint32_t n);
+
 /* usage_stats.c */
 extern const struct sched_feature usage_stats_feature;
 void usage_stats_role_changed(struct sched *s, struct str role);

@@ -1,6 +1,7 @@
 #include "core/record/images.h"
 
 #include "core/base/ipv4.h"
+#include "core/launch/plan.h"
 #include "core/record/facts.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"

@@ -61,7 +61,7 @@ enum sched_event_type {
     EV_RECORD,          /* the server saves a record: core/store/feature_records.h */
     EV_TRANSFER,        /* an end of a volume's transfer has made a request: core/transfer/transfer.h */
     EV_VOLUME_USE,      /* an agent's machine has reported how full its volumes are */
-    EV_FULL_DISK,       /* an agent's machine has reported that its disk is full: core/tasks/full_disks.h */
+    EV_FULL_DISK,       /* an agent's machine has reported that its disk is full: core/tasks/full_disks.c */
 };
 
 struct secret_read {

@@ -52,3 +52,10 @@ void sched_config_defaults(struct sched_config *c)
 #include "core/sched/settings.def"
 #undef SETTING
 }
+
+const struct tier_setting *tier_named(const struct sched_config *c, struct str name)
+{
+    for (uint32_t i = 0; i < c->n_tiers; i++)
+        if (str_eq(c->tiers[i].name, name)) return &c->tiers[i];
+    return NULL;
+}

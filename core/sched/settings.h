@@ -81,5 +81,7 @@ struct sched_config {
 
 /* Sets the defaults of the flags. Strings that the caller sets must stay until sched_free(). */
 void sched_config_defaults(struct sched_config *c);
+/* NULL: there is no such tier. */
+const struct tier_setting *tier_named(const struct sched_config *c, struct str name);
 
 #endif

@@ -1,16 +1,15 @@
 #include "core/secrets/commands.h"
 
 #include "core/base/limits.h"
-#include "core/placement/queue/secret_warnings.h"
+#include "core/placement/queue/secrets.h"
 #include "core/release/release.h"
+#include "core/sched/plan.h"
 #include "core/secrets/deleted.h"
-#include "core/secrets/plans.h"
+#include "core/secrets/users.h"
 #include "core/store/secret_records.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
-
-#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 
 /* The message leaves out what it got, which may be a value in the wrong place. */
 static bool names_ok(struct command *c, struct str role, struct str environment, struct str name)
@@ -79,6 +78,73 @@ static bool keep_replaced(struct command *c, const struct api_stored_secret *old
     return true;
 }
 
+/* ---------------- what a change does to the users that a search has found ---------------- */
+
+/* "shop/prod/web and 2 other jobs", for a secret that has users. */
+static const char *secret_users_text(struct command *c, const struct api_secret_summary *secret)
+{
+    assert(secret->n_jobs > 0);
+    const char *first = job_key_text(&secret->jobs[0], c->a).p;
+    if (secret->n_jobs == 1) return first;
+    return arena_strf(c->a, "%s and %s%s", first, secret->more_jobs ? "more than " : "",
+                      command_count(c, secret->n_jobs - 1, "other job"))
+        .p;
+}
+
+static void plan_new_value(struct command *c, struct call_plan *plan, const struct secret_search *found)
+{
+    if (!found->n_secrets || !found->secrets->n_jobs) return;
+
+    plan_add(plan, API_PLAN_STEP_KIND_CHANGE, "It is used by %s.", secret_users_text(c, found->secrets));
+    if (found->uses & USE_AS_PASSWORD)
+        plan_add(plan, API_PLAN_STEP_KIND_CHANGE, "Routes stop accepting the old passwords within seconds.");
+    if (found->uses & USE_AS_CERTIFICATE)
+        plan_add(plan, API_PLAN_STEP_KIND_CHANGE, "Routes get the new certificate without a restart.");
+    if (found->uses & USE_IN_TASK)
+        plan_add(plan, API_PLAN_STEP_KIND_KEEP, "Running tasks keep the old value until they restart.");
+}
+
+static void plan_consequence(struct command *c, struct call_plan *plan, struct str text)
+{
+    command_warn(c, text);
+    plan_add(plan, API_PLAN_STEP_KIND_STOP, "Then %s.", text.p);
+}
+
+/* What happens to the users is also a warning of the response. */
+static void plan_deletion(struct command *c, struct call_plan *plan, const struct secret_search *found)
+{
+    assert(found->n_secrets == 1);
+    const struct api_secret_summary *secret = found->secrets;
+    const char *name = secret_path(secret->role, secret->environment, secret->name, c->a);
+    plan_add(plan, API_PLAN_STEP_KIND_STOP, "This deletes the secret %s.", name);
+    if (!secret->n_jobs) {
+        plan_add(plan, API_PLAN_STEP_KIND_KEEP, "No job uses it.");
+        return;
+    }
+
+    const char *users = secret_users_text(c, secret);
+    if (found->uses & USE_IN_TASK) plan_add(plan, API_PLAN_STEP_KIND_KEEP, "Running tasks keep their value.");
+
+    /* The secret of the whole role takes the place of that of an environment. */
+    if (secret->environment.p && store_secret(c->s->store, secret->role, (struct str){ 0 }, secret->name)) {
+        const char *shared = secret_path(secret->role, (struct str){ 0 }, secret->name, c->a);
+        if (found->uses & USE_IN_TASK)
+            plan_consequence(c, plan, arena_strf(c->a, "new tasks of %s get the role's secret %s", users, shared));
+        if (found->uses & (USE_AS_PASSWORD | USE_AS_CERTIFICATE))
+            plan_consequence(c, plan, arena_strf(c->a, "routes of %s use the role's secret %s at once", users, shared));
+        return;
+    }
+
+    if (found->uses & USE_IN_TASK)
+        plan_consequence(
+            c, plan,
+            arena_strf(c->a, "new tasks of %s stay pending without %s, unless -secrets_dir has it", users, name));
+    if (found->uses & USE_AS_PASSWORD)
+        plan_consequence(c, plan, arena_strf(c->a, "routes of %s that have it as their password let nobody in", users));
+    if (found->uses & USE_AS_CERTIFICATE)
+        plan_consequence(c, plan, arena_strf(c->a, "routes of %s lack the secret of their certificate", users));
+}
+
 /* ---------------- setSecret ---------------- */
 
 static bool has_room_for(struct command *c, struct str role, uint32_t n_new)
@@ -136,10 +202,10 @@ static void warn_of_hiding_environments(struct command *c, struct str role, stru
 
     if (n > MOST_NAMED) buf_addf(&list, " and %u more", n - MOST_NAMED);
     if (n)
-        command_warn(c, arena_strf(c->a,
-                                   "jobs in %s will not get this value: the secret of their environment hides it. "
-                                   "Change that one with 'aurora secret set %s/%.*s/%s'",
-                                   buf_cstr(&list), role.p, STR_ARG(first), name.p));
+        WARN(c,
+             "jobs in %s will not get this value: the secret of their environment hides it. "
+             "Change that one with 'aurora secret set %s/%.*s/%s'",
+             buf_cstr(&list), role.p, STR_ARG(first), name.p);
     buf_release(&list);
 }
 

@@ -144,20 +144,5 @@ void deleted_secrets_list(const struct sched *s, struct str role, struct str env
     }
 }
 
-static void init(struct sched *s)
-{
-    s->secret_expiry = xcalloc(1, sizeof(*s->secret_expiry));
-}
-
-static void release(struct sched *s)
-{
-    sched_timer_cancel(s, s->secret_expiry);
-    free(s->secret_expiry);
-}
-
-static void on_event(struct sched *s, const struct sched_event *ev)
-{
-    if (ev->type == EV_LEADING) watch_expiry(s);
-}
-
-const struct sched_feature deleted_secrets_feature = { .init = init, .release = release, .on_event = on_event };
+const struct sched_feature deleted_secrets_feature = { .state = FEATURE_STATE(secret_expiry),
+                                                       .on_leading = watch_expiry };

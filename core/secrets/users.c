@@ -52,11 +52,7 @@ static void add_job(struct secret_search *x, struct api_secret_summary *secret, 
         THRIFT_SET(secret, more_jobs, true);
         return;
     }
-    if (!(n & (n - 1))) {
-        struct api_job_key *larger = ARENA_ARRAY(a, struct api_job_key, n ? 2 * n : 1);
-        if (n) memcpy(larger, secret->jobs, n * sizeof(*larger));
-        secret->jobs = larger;
-    }
+    if (!(n & (n - 1))) secret->jobs = ARENA_EXTEND(a, secret->jobs, n, n ? n : 1);
     memmove(secret->jobs + at + 1, secret->jobs + at, (n - at) * sizeof(*secret->jobs));
     secret->jobs[at] = (struct api_job_key){ secret->role, arena_str(a, job->environment), arena_str(a, job->name) };
     secret->n_jobs++;

@@ -125,14 +125,11 @@ static struct sla_job *job_of(struct sla_memory *memory, const struct api_task_c
     struct arena a = { 0 };
     struct str text = job_key_text(c->job, &a);
     struct str key = arena_strf(&a, "%d%.*s", c->production, STR_ARG(text));
-    struct sla_job *j;
-    HASH_FIND(hh, memory->jobs, key.p, key.n, j);
+    struct sla_job *j = (struct sla_job *)map_find(&memory->jobs, key);
     if (!j) {
-        j = xcalloc(1, sizeof(*j) + key.n);
-        memcpy(j->key, key.p, key.n);
+        j = map_add_new(&memory->jobs, key, sizeof(*j));
         j->production = c->production;
-        j->text = (struct str){ j->key + 1, key.n - 1 };
-        HASH_ADD(hh, memory->jobs, key, key.n, j);
+        j->text = str_skip(j->by_key.key, 1);
     }
     arena_release(&a);
     return j;
@@ -160,7 +157,8 @@ static struct sla_job *recent_job(struct recent *r, const struct measure *m, str
 static void see_tasks(const struct measure *m, struct sla_memory *memory, struct sla_member *v)
 {
     struct recent *recent = xcalloc(1, sizeof(*recent));
-    for (struct sla_job *j = memory->jobs; j; j = j->hh.next) j->n_seen = 0, j->changes_seen = 0;
+    for (struct sla_job *j = (struct sla_job *)memory->jobs.first; j; j = (struct sla_job *)j->by_key.next)
+        j->n_seen = 0, j->changes_seen = 0;
     for (uint32_t i = 0; i < m->image->n; i++) {
         const struct task *t = m->image->tasks[i];
         struct sla_job *j = recent_job(recent, m, memory, t->config);
@@ -186,20 +184,13 @@ static uint32_t keep_changed(const struct measure *m, struct sla_member *v)
     return n;
 }
 
-static void forget(struct sla_memory *memory, struct sla_job *j)
-{
-    HASH_DEL(memory->jobs, j);
-    free(j);
-}
-
 /* Must come before the changed jobs, which look quiet once they have been measured. */
 static void add_quiet_jobs(struct measure *m, struct sla_memory *memory)
 {
-    struct sla_job *j, *next;
-    HASH_ITER(hh, memory->jobs, j, next)
-    {
+    for (struct sla_job *j = (struct sla_job *)memory->jobs.first, *next; j; j = next) {
+        next = (struct sla_job *)j->by_key.next;
         if (!j->n_seen)
-            forget(memory, j);
+            map_delete(&memory->jobs, j);
         else if (is_quiet(j, m->w))
             add_quiet_job(m, j);
     }
@@ -232,8 +223,7 @@ void sla_measure(struct sla_memory *memory, const struct image *image, const str
 
 void sla_memory_release(struct sla_memory *memory)
 {
-    struct sla_job *j, *next;
-    HASH_ITER(hh, memory->jobs, j, next) forget(memory, j);
+    map_delete_all(&memory->jobs);
 }
 
 void sla_metrics_release(struct sla_metrics *m)

@@ -7,6 +7,7 @@
 #ifndef AURORA_CORE_SLA_METRICS_H
 #define AURORA_CORE_SLA_METRICS_H
 
+#include "core/base/map.h"
 #include "core/store/image.h"
 
 enum sla_category { SLA_JOB_UPTIMES = 1, SLA_PLATFORM_UPTIME = 2, SLA_MEDIANS = 4 };
@@ -29,7 +30,7 @@ struct sla_metrics {
 
 /* What earlier measurements of the same store have found out. A zeroed one is empty. */
 struct sla_memory {
-    struct sla_job *jobs;
+    struct map jobs;
     uint32_t n_measured; /* jobs, the last time */
 };
 

@@ -5,8 +5,6 @@
 #include "core/sla/metrics.h"
 #include "core/store/task.h"
 
-#include <uthash.h>
-
 enum { SLA_SIZES = 5, SLA_RESOURCES = 3, SLA_RANKS = 5 };
 
 struct sla_samples {
@@ -37,6 +35,7 @@ double sla_median(struct sla_samples *s);
 
 /* The services of a job that are production jobs, or those that are not. */
 struct sla_job {
+    struct map_link by_key; /* first member; the kind, then the text */
     /* The state of its tasks that was measured. As long as their number stays the same, the sum of task.change grows
      * with each change. */
     uint32_t n_tasks;
@@ -53,8 +52,6 @@ struct sla_job {
 
     bool production;
     struct str text;
-    UT_hash_handle hh; /* by `key`: the kind, then the text */
-    char key[];
 };
 
 /* metrics_job.c */

@@ -1,4 +1,8 @@
-#include "core/status/agent_problems.h"
+/* The problems of agents, and whether any agent can take a task.
+ *
+ * A round examines all hosts, in batches. One follows each event that may begin a problem, and they repeat for as long
+ * as time alone may begin or end one. A host that is back is examined immediately. */
+#include "core/status/status.h"
 
 #include "core/base/limits.h"
 #include "core/base/map.h"

@@ -6,7 +6,6 @@
 #include "core/base/map.h"
 #include "core/base/stats.h"
 #include "core/record/record.h"
-#include "core/status/job_problems.h"
 #include "core/status/problems.h"
 #include "core/status/secret_watch.h"
 #include "core/thrift/job_key.h"

@@ -1,9 +1,8 @@
 /* getClusterStatus. */
 #include "core/base/limits.h"
-#include "core/maintenance/calendar.h"
+#include "core/maintenance/maintenance.h"
 #include "core/placement/placement.h"
 #include "core/sched/read.h"
-#include "core/status/notices.h"
 #include "core/status/problems.h"
 #include "core/status/status.h"
 #include "core/thrift/job_key.h"

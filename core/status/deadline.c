@@ -1,4 +1,7 @@
-#include "core/status/deadline.h"
+/* When a client should stop waiting for a job that has a progress deadline. The updater fails an update by itself
+ * (core/update/progress.c). The scheduler gives up neither new instances nor a rollback, which may still succeed, but
+ * a pipeline must not wait for them forever. The answer follows from the tasks, so nothing is stored. */
+#include "core/status/status.h"
 
 #include "core/base/order.h"
 #include "core/gate/gate.h"

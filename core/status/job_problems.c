@@ -1,4 +1,6 @@
-#include "core/status/job_problems.h"
+/* The problems of a job. They follow from its verdict, but leave out what passes by itself, such as a single crash or a
+ * canary that awaits its promotion, and they outlast the good moments of a job that is broken. */
+#include "core/status/status.h"
 
 #include "core/base/text.h"
 #include "core/gate/gate.h"

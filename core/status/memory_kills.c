@@ -1,4 +1,9 @@
-#include "core/status/memory_kills.h"
+/* Kills for lack of memory, by job, and the problem job_out_of_memory.
+ *
+ * A kill that ends a task is in the task's last event, and the problems of crashes and runs name it. One that hits only
+ * a child process, such as a worker, changes no state: mesos-local reports it in an update with TASK_RUNNING. The
+ * leader keeps both in memory, until an hour after the job's last one. */
+#include "core/status/status.h"
 
 #include "core/base/logline.h"
 #include "core/base/map.h"

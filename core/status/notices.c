@@ -1,4 +1,5 @@
-#include "core/status/notices.h"
+/* What needs attention in the cluster as a whole: state that an older leader has dropped, or would harm. */
+#include "core/status/status.h"
 
 #include "core/base/logline.h"
 #include "core/base/stats.h"

@@ -1,5 +1,6 @@
 #include "core/status/older_secrets.h"
 
+#include "core/launch/plan.h"
 #include "core/store/secret_records.h"
 
 enum { MAX_LOOKS = 1000 }; /* at tasks and their secrets, in one job */

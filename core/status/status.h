@@ -79,6 +79,11 @@ struct str verdict_text(const struct sched *s, const struct job *j, const struct
 
 /* ---- job_problems.c ---- */
 
+/* Brings the list up to date, and returns whether the job has a problem. Adds to the verdict's cost, and lets it expire
+ * when time alone may begin or end one. */
+bool job_problems_update(struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *v);
+/* The job is gone. */
+void job_problems_end(struct sched *s, struct str job_text);
 /* Completes "instance N ...". The message itself may quote the task's output or the URL of a download. */
 const char *exit_words(const struct api_task_exit *e, struct arena *a);
 
@@ -100,5 +105,38 @@ bool attention_next_batch(struct attention_search *search, const struct sched *s
 
 /* Stores each change of a verdict, which makes it an event, and keeps the metrics and the problems of jobs. */
 extern const struct sched_feature verdict_feature;
+
+/* ---- agent_problems.c ---- */
+
+extern const struct sched_feature agent_problems_feature;
+
+/* ---- deadline.c ---- */
+
+/* For how long an active task has shown no progress of its instance. Each lookup of an ancestor costs 1 of *budget. */
+int64_t task_quiet_ms(const struct sched *s, const struct task *t, int64_t *budget);
+
+/* Why the wait is over, in `a`; unset if it is not. `status` is complete otherwise, and `quiet_ms` is the least
+ * task_quiet_ms() of its instances. */
+struct str job_overdue(const struct sched *s, const struct job *j, const struct api_job_wait *wait,
+                       const struct api_job_status_result *status, int64_t quiet_ms, struct arena *a);
+
+/* ---- traffic_calls.c ---- */
+
+void cmd_report_traffic(struct command *c);
+void cmd_get_job_traffic(struct command *c);
+
+/* ---- notices.c ---- */
+
+extern const struct sched_feature notices_feature;
+
+/* Appends to result->notices, which is unset or has LIMIT_STATUS_ROWS places. */
+void notices_describe(const struct sched *s, struct api_cluster_status_result *result, struct arena *a);
+
+/* ---- memory_kills.c ---- */
+
+extern const struct sched_feature memory_kills_feature;
+
+/* How many reports of either kind this leader has got. It returns to 0 after an hour without one. */
+uint32_t memory_kills_of_job(const struct sched *s, struct str job_text);
 
 #endif

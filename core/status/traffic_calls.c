@@ -1,4 +1,5 @@
-#include "core/status/traffic_calls.h"
+/* The methods through which the edges report requests, and users read them (core/traffic/traffic.h). */
+#include "core/status/status.h"
 
 #include "core/base/limits.h"
 #include "core/status/problems.h"

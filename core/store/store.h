@@ -200,7 +200,18 @@ uint32_t store_busy_agents(const struct store *s);
 /* Of those that have not ended at most max, the least recently changed first. */
 struct task_list store_host_current_tasks(const struct store *s, struct str hostname, uint32_t max, struct arena *a);
 
+/* The set of the states that the query names; all if it names none. */
+uint32_t query_statuses(const struct api_task_query *q);
+
 /* ---------------- jobs and roles ---------------- */
+
+/* Whether the instance is in one of the ranges. */
+static inline bool ranges_have(const struct api_range *v, uint32_t n, int32_t id)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (v[i].first <= id && id <= v[i].last) return true;
+    return false;
+}
 
 /* Everything that is stored under one job key, summed up. A job exists as long as there is a task, a cron template, an
  * update or a record of it. */

@@ -234,8 +234,7 @@ void job_enter_quota(struct job_entry *j);
 /* store_query() that adds to *cost how many elements of the query and tasks it has looked at, for tests. */
 struct task_list store_query_counted(const struct store *s, const struct api_task_query *q, struct arena *a,
                                      uint64_t *cost);
-/* Single criteria. The second is about role, environment and job name. */
-uint32_t query_statuses(const struct api_task_query *q);
+/* Single criteria. The first is about role, environment and job name. */
 bool query_has_key_parts(const struct api_task_query *q, const struct api_job_key *key);
 bool query_has_instance(const struct api_task_query *q, int32_t instance_id);
 

@@ -203,8 +203,7 @@ static void derive_state(const struct store *s, struct update_entry *u)
     const struct api_job_update_details *d = &u->pub;
     struct api_job_update_state *st = renew_state(s, u);
     if (d->n_update_events) {
-        st->has_status = true;
-        st->status = d->update_events[d->n_update_events - 1].status;
+        THRIFT_SET(st, status, d->update_events[d->n_update_events - 1].status);
         st->created_timestamp_ms = d->update_events[0].timestamp_ms;
         st->last_modified_timestamp_ms = d->update_events[d->n_update_events - 1].timestamp_ms;
     }

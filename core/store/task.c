@@ -1,5 +1,6 @@
 #include "core/store/task.h"
 
+#include "core/launch/plan.h"
 #include "core/store/task_status.h"
 
 #include <assert.h>

@@ -2,7 +2,6 @@
  */
 #include "core/tasks/flapping.h"
 
-#include "core/tasks/full_disks.h"
 #include "core/tasks/stop_cause.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_messages.h"

@@ -1,4 +1,5 @@
-#include "core/tasks/forced_kill.h"
+/* Tasks that got SIGKILL because they outlasted their grace period. */
+#include "core/tasks/tasks.h"
 
 #include "core/launch/plan.h"
 #include "core/tasks/kills.h"

@@ -1,4 +1,8 @@
-#include "core/tasks/full_disks.h"
+/* Whether a task has failed because the disk of its machine was full. That earns its job no penalty for flapping.
+ *
+ * The leader keeps the hosts that EV_FULL_DISK has named in memory. A report counts for a minute, since tasks also fail
+ * while the services that they need come back. */
+#include "core/tasks/flapping.h"
 
 #include "core/base/map.h"
 #include "core/tasks/launch_failures.h"

@@ -59,7 +59,7 @@ static void history_release(struct sched *s)
 
 static void delete_task(struct sched *s, struct ended_task *e)
 {
-    stat_add(s->count.tasks_pruned, tasks_delete(s, &e->id, 1, "prune"));
+    stat_add(s->count.tasks_pruned, task_delete(s, e->id, "prune"));
     forget(s, e);
 }
 

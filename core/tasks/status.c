@@ -6,7 +6,6 @@
 #include "core/launch/task_members.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/failed_checks.h"
-#include "core/tasks/forced_kill.h"
 #include "core/tasks/group_status.h"
 #include "core/tasks/kills.h"
 #include "core/tasks/pulling.h"

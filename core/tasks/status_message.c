@@ -71,7 +71,7 @@ struct str status_message(const struct status_update *u, const struct task *t, s
     bool is_out_of_disk = str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_DISK"));
     if (str_eq(u->reason_name, STR("REASON_EXECUTOR_UNREGISTERED"))) return (struct str){ 0 };
 
-    /* A task that has only lost a process runs on: core/status/memory_kills.h. */
+    /* A task that has only lost a process runs on: core/status/memory_kills.c. */
     if (is_out_of_memory && u->state == MESOS_RUNNING) return (struct str){ 0 };
     if (status_blames_machine(u)) return utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES);
 

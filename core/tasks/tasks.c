@@ -102,8 +102,7 @@ static struct api_scheduled_task *draft_new(struct sched *s, struct config *conf
     d->assigned_task->task = (struct api_task_config *)config->api;
     d->assigned_task->instance_id = instance;
     d->assigned_task->task_id = new_task_id(s, config->api->job, instance);
-    d->has_status = true;
-    d->status = API_SCHEDULE_STATUS_INIT;
+    THRIFT_SET(d, status, API_SCHEDULE_STATUS_INIT);
     d->task_events = ARENA_NEW(a, struct api_task_event);
     return d;
 }
@@ -487,19 +486,14 @@ const struct task *task_assign(struct sched *s, const struct task *t, struct str
     return now;
 }
 
-uint32_t tasks_delete(struct sched *s, const struct str *ids, uint32_t n, const char *cause)
+bool task_delete(struct sched *s, struct str task_id, const char *cause)
 {
-    uint32_t deleted = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        const struct task *t = store_task(s->store, ids[i]);
-        if (!t) continue;
-        step_pin(&s->step, t);
-        logline(LOG_INFO, "task-deleted", "task=%.*s status=%s cause=%s", STR_ARG(t->id), status_name(t->status),
-                cause);
-        delete_row(s, t);
-        deleted++;
-    }
-    return deleted;
+    const struct task *t = store_task(s->store, task_id);
+    if (!t) return false;
+    step_pin(&s->step, t);
+    logline(LOG_INFO, "task-deleted", "task=%.*s status=%s cause=%s", STR_ARG(t->id), status_name(t->status), cause);
+    delete_row(s, t);
+    return true;
 }
 
 const char *task_result_name(enum task_result r)

@@ -64,9 +64,15 @@ const struct task *task_assign(struct sched *s, const struct task *t, struct str
                                const struct assigned_port *ports, uint32_t n_ports);
 /* Stores the result of a health check, if the task is RUNNING and the result is new. */
 void task_set_health(struct sched *s, struct str task_id, bool healthy);
-/* Deletes tasks whatever their state. Ignores unknown ids. Returns the number of tasks deleted. */
-uint32_t tasks_delete(struct sched *s, const struct str *ids, uint32_t n, const char *cause);
+/* Deletes a task whatever its state. Returns false if the id is unknown. */
+bool task_delete(struct sched *s, struct str task_id, const char *cause);
 /* The scheduler has by itself pruned no task of the job that terminated after this time: history.c. */
 int64_t history_kept_since_ms(struct sched *s, const struct api_job_key *key);
+
+/* forced_kill.c */
+/* For the last event of a task that Mesos has killed: adds to the order that the kill was forced, if it was. */
+void forced_kill_note(struct sched *s, const struct task *t, const struct status_update *u, struct task_order *o);
+/* The latest of the job's last terminal tasks that was only killed by force, and did not fail; NULL: none. */
+const struct task *forced_kill_latest(const struct job *j);
 
 #endif

@@ -10,12 +10,16 @@ static inline char name_fold(char c)
     return c == '.' ? '-' : c;
 }
 
+static inline struct str name_folded(struct str name, struct arena *a)
+{
+    char *folded = arena_alloc(a, name.n + 1);
+    for (uint32_t i = 0; i < name.n; i++) folded[i] = name_fold(name.p[i]);
+    return (struct str){ folded, name.n };
+}
+
 static inline struct str job_key_folded(const struct api_job_key *key, struct arena *a)
 {
-    struct str text = job_key_text(key, a);
-    char *folded = arena_alloc(a, text.n + 1);
-    for (uint32_t i = 0; i < text.n; i++) folded[i] = name_fold(text.p[i]);
-    return (struct str){ folded, text.n };
+    return name_folded(job_key_text(key, a), a);
 }
 
 #endif

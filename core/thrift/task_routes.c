@@ -107,8 +107,7 @@ static const char *guard_error(const struct api_route *r)
 
 struct str route_password_in(const struct api_route *route, struct str environment)
 {
-    for (uint32_t i = 0; i < route->n_open_environments; i++)
-        if (str_eq(route->open_environments[i], environment)) return (struct str){ 0 };
+    if (strs_contain(route->open_environments, route->n_open_environments, environment)) return (struct str){ 0 };
     return route->password_secret;
 }
 

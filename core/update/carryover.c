@@ -1,4 +1,11 @@
-#include "core/update/carryover.h"
+/* Instances that already have the requested version when an update begins, because an earlier attempt failed or was
+ * aborted. Having the version does not show that it works. If the update passed over them, each retry of a broken job
+ * would take down further instances.
+ *
+ * Such instances are therefore carried into the update, with the same configuration in its initial and its desired
+ * state. The updater stops none of them. It watches them before it touches any other instance, and they count as
+ * canaries. */
+#include "core/update/request.h"
 
 #include "core/tasks/availability.h"
 #include "core/thrift/job_options.h"

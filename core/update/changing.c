@@ -9,7 +9,6 @@
 #include "core/thrift/task_messages.h"
 #include "core/thrift/task_routes.h"
 #include "core/update/engine.h"
-#include "core/update/events.h"
 #include "core/update/updater_impl.h"
 
 #include <assert.h>
@@ -183,7 +182,7 @@ static void on_stop(struct sched *s, struct replacement *r)
     if (t->slave_id.p && i->target && instance_fits_in_place(t->config->api, i->target->api))
         placement_keep_agent(s, task_job(t), i->id, t->slave_id);
 
-    /* A task without an agent is deleted. Any other is replaced when it terminates: core/update/replacement.h. */
+    /* A task without an agent is deleted. Any other is replaced when it terminates: see engine.c. */
     if (i->target && !instance_task(s, i)) tasks_insert(s, i->target, &i->id, 1, "update");
 }
 

@@ -5,7 +5,6 @@
 #include "core/thrift/thrift.h"
 #include "core/update/canary.h"
 #include "core/update/engine.h"
-#include "core/update/events.h"
 #include "core/update/fsm.h"
 #include "core/update/update.h"
 
@@ -123,7 +122,7 @@ void cmd_pulse_job_update(struct command *c)
     bool is_blocked = d && d->n_update_events && update_in(d->update->summary->state->status, UPDATES_AWAITING_PULSE);
     if ((is_blocked && !may_continue(c, d)) || command_is_dry(c, "send a pulse to the update.")) return;
     struct api_pulse_job_update_result *r = ARENA_NEW(c->a, struct api_pulse_job_update_result);
-    r->has_status = true;
-    r->status = update_pulse(c->s, args->key) ? API_JOB_UPDATE_PULSE_STATUS_OK : API_JOB_UPDATE_PULSE_STATUS_FINISHED;
+    THRIFT_SET(r, status,
+               update_pulse(c->s, args->key) ? API_JOB_UPDATE_PULSE_STATUS_OK : API_JOB_UPDATE_PULSE_STATUS_FINISHED);
     command_result(c)->pulse_job_update_result = r;
 }

@@ -10,7 +10,6 @@
 #include "core/sched/read.h"
 #include "core/thrift/job_options.h"
 #include "core/traffic/traffic.h"
-#include "core/update/carryover.h"
 #include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"

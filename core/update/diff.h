@@ -12,7 +12,7 @@ struct diff_request {
     const struct config *config;
     int32_t count;
     /* For a config with one instance per agent: the present instances whose hosts it admits are requested, and so are
-     * the additions (new_agents.h). Other missing ones, and pending ones, are left to core/per_agent. */
+     * the additions (new_agents.c). Other missing ones, and pending ones, are left to core/per_agent. */
     const struct store *store;
     /* Only these instances may change; none: all. In ascending order and disjoint. */
     const struct api_range *scope;
@@ -35,7 +35,7 @@ struct diff {
 /* Requests these instances in place of 0 to count - 1. `kept` may be NULL. */
 void diff_request_keep(struct diff_request *r, const struct instance_set *kept);
 void diff_compute(const struct diff_request *r, struct arena *a, struct diff *ret);
-/* The same, but tasks that have the config count as changed if is_carried() says so: core/update/carryover.h. */
+/* The same, but tasks that have the config count as changed if is_carried() says so: core/update/carryover.c. */
 typedef bool (*diff_carry_fn)(const struct task *t, void *arg);
 void diff_compute_carrying(const struct diff_request *r, diff_carry_fn is_carried, void *arg, struct arena *a,
                            struct diff *ret);

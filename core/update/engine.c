@@ -6,16 +6,17 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/gate/gate.h"
+#include "core/placement/fit/holds.h"
 #include "core/placement/fit/retained.h"
 #include "core/store/task.h"
 #include "core/store/update_status.h"
+#include "core/tasks/tasks.h"
+#include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/thrift.h"
 #include "core/update/canary.h"
-#include "core/update/events.h"
 #include "core/update/fsm.h"
 #include "core/update/plan.h"
-#include "core/update/replacement.h"
 #include "core/update/update.h"
 #include "core/update/updater.h"
 
@@ -309,6 +310,40 @@ static void on_work(struct sched *s, struct sched_timer *t)
     }
     /* The next step goes on: a timer of 0 ms would run again in this one. */
     if (us->queue) sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, 1, on_work);
+}
+
+/* ---------------- replacements ---------------- */
+
+/* No instance goes missing: a task that an update has killed is replaced in the step in which it terminates, whether
+ * the update is still rolling, is paused or has ended. The task's KILLING event names the update. */
+static void insert_if_absent(struct sched *s, const struct api_task_config *api, int32_t id)
+{
+    const struct job *j = store_job(s->store, api->job);
+    if (j && store_job_instance(j, id)) return;
+
+    struct config *config = hold_intern_config(s, hold_of(s, api->job, id), api);
+    tasks_insert(s, config, &id, 1, "update");
+    config_unref(config);
+}
+
+static void replacement_on_task_changed(struct sched *s, const struct task_changed *c)
+{
+    if (c->deleted || c->from < 0 || !status_in(c->task->status, TASKS_TERMINAL)) return;
+    const struct api_task_config *config = replacement_config(s, c->task);
+    if (config) insert_if_absent(s, config, c->task->instance_id);
+}
+
+/* Earlier releases and Java Aurora leave an instance without a task while its update is paused. A new leader fills
+ * these gaps, so that an abort cannot make them permanent. */
+static void replacement_fill_gaps(struct sched *s, const struct api_job_update_details *d)
+{
+    const struct job *j = store_job(s->store, d->update->summary->key->job);
+    for (uint32_t i = 0; i < d->n_instance_events && !step_full(&s->step); i++) {
+        int32_t id = d->instance_events[i].instance_id;
+        if (store_job_instance(j, id)) continue;
+        const struct api_task_config *before = update_config_before(d, id), *after = update_config_after(d, id);
+        if (before && after) insert_if_absent(s, update_turned_back(d) ? before : after, id);
+    }
 }
 
 /* ---------------- events ---------------- */

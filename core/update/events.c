@@ -1,4 +1,5 @@
-#include "core/update/events.h"
+/* The stored events of a job update. The state of an update is that of its last event. */
+#include "core/update/engine.h"
 
 #include "core/base/logline.h"
 #include "core/base/order.h"

@@ -1,4 +1,4 @@
-#include "core/update/new_agents.h"
+#include "core/update/request.h"
 
 #include "core/base/limits.h"
 #include "core/base/order.h"

@@ -4,7 +4,24 @@
 #define AURORA_CORE_UPDATE_REQUEST_H
 
 #include "core/record/record.h"
-#include "core/update/new_agents.h"
+#include "core/update/diff.h"
+
+/* The agents that an update of a job with one instance per agent makes eligible. Their instances are additions of the
+ * update, and so are watched, count as canaries, and are removed by a rollback.
+ *
+ * One update takes as many as the quota and -max_tasks_per_job allow, and at most LIMIT_STEP_CHANGED_TASKS. The others
+ * are left to core/per_agent, like agents that join during the update. */
+struct new_agents {
+    struct str *hosts;
+    int32_t *numbers; /* that the hosts have or will get, in ascending order; the two arrays are not parallel */
+    uint32_t n;
+};
+
+/* `d` compares the present instances with the config. Changes nothing. The result is in `a`. */
+struct new_agents new_agents_find(const struct sched *s, const struct config *config, const struct diff *d,
+                                  struct arena *a);
+/* Gives the hosts their numbers, in the step that has found them. */
+void new_agents_number(struct sched *s, const struct new_agents *agents);
 
 struct update_request {
     struct api_job_update_request *api; /* in storage form */
@@ -37,5 +54,11 @@ struct api_job_update_summary *update_start(struct command *c, struct update_req
 
 /* Whether the job has one instance per agent, and would have none after the change. */
 bool update_leaves_no_agent(const struct sched *s, const struct config *config, const struct diff *d);
+
+/* carryover.c */
+/* Adds the instances to carry to the request's diff, and removes its canaries if only the count changes. */
+void carryover_adjust_request(struct command *c, struct update_request *r);
+/* The part of the initial state that was carried; NULL: none. */
+const struct api_instance_task_config *carryover_of(const struct api_job_update_instructions *in);
 
 #endif

@@ -6,10 +6,9 @@
 #include "core/tasks/availability.h"
 #include "core/thrift/thrift.h"
 #include "core/update/canary.h"
-#include "core/update/carryover.h"
 #include "core/update/engine.h"
-#include "core/update/events.h"
 #include "core/update/in_place.h"
+#include "core/update/request.h"
 
 #include <utlist.h>
 

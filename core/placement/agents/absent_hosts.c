@@ -1,4 +1,10 @@
-#include "core/placement/agents/absent_hosts.h"
+/* Removes the record of a host that has had no agent for 30 days, so that replaced machines do not pile up. A host that
+ * returns later is a new one. A record stays while anything depends on it: a maintenance mode, a volume, a task, a
+ * hold.
+ *
+ * The start of the absence is stored (HostAttributes.absence), since no leader may last that long. Older releases
+ * skip the mark and the removal, and so keep the host. */
+#include "core/placement/placement.h"
 
 #include "core/base/logline.h"
 #include "core/placement/agents/agent_roster.h"

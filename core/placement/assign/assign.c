@@ -70,6 +70,21 @@ uint32_t assignment_seek_any(struct assignment *as, uint32_t from)
     return offer_index_next(&o->index, from, o->plain.n, may_be_chosen, as, &as->tests);
 }
 
+/* `j` may be NULL. Visits all its tasks if it has extras. */
+static void count_extras(struct placed_extras *x, const struct store *store, const struct job *j)
+{
+    if (!j || !j->n_extra) return;
+    x->are_for_drain = !j->active_update;
+
+    for (const struct task *t = NULL; (t = store_job_previous(j, t));) {
+        if (!t->slave_id.p || (!t->is_extra && !x->are_for_drain)) continue;
+        if (t->is_extra) ++*agent_counts_get(&x->per_agent, agent_key(t->slave_id));
+
+        const struct api_host_attributes *host = store_host(store, t->slave_host);
+        if (host && (t->is_extra || host->mode == API_MAINTENANCE_MODE_DRAINING)) aggregate_add(&x->hosts, host, 1);
+    }
+}
+
 struct assignment *assignment_begin(struct sched *s, struct group *g)
 {
     struct assignment *as = ARENA_NEW(&s->step.scratch, struct assignment);
@@ -78,7 +93,7 @@ struct assignment *assignment_begin(struct sched *s, struct group *g)
     as->group = g;
     as->known_end = offers_after(o, g->known_upto);
     as->match_at = offers_after(o, g->vetoed_upto);
-    if (!g->pinned_host.p) placed_extras_count(&as->extras, s->store, store_job(s->store, g->config->api->job));
+    if (!g->pinned_host.p) count_extras(&as->extras, s->store, store_job(s->store, g->config->api->job));
     spread_resume(as);
     return as;
 }
@@ -86,7 +101,8 @@ struct assignment *assignment_begin(struct sched *s, struct group *g)
 uint32_t assignment_end(struct assignment *as)
 {
     spread_suspend(as, !as->is_exhausted);
-    placed_extras_release(&as->extras);
+    agent_counts_release(&as->extras.per_agent);
+    aggregate_release(&as->extras.hosts);
     return assignment_spent(as);
 }
 
@@ -173,7 +189,10 @@ enum fit assignment_fit(struct assignment *as, struct held_offer *o)
 uint32_t assignment_siblings(struct assignment *as, const struct held_offer *o)
 {
     as->tests++;
-    return placed_extras_deduct(&as->extras, o->key, group_tasks_on(as->s, as->group, o, &as->tests));
+    uint32_t n_tasks = group_tasks_on(as->s, as->group, o, &as->tests);
+    const uint32_t *n_extras = as->extras.per_agent.n ? agent_counts_find(&as->extras.per_agent, o->key) : NULL;
+    if (!n_extras) return n_tasks;
+    return n_tasks > *n_extras ? n_tasks - *n_extras : 0;
 }
 
 /* The first held offer that fits; NULL: none, or the evaluation is interrupted. */

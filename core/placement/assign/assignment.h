@@ -3,7 +3,7 @@
 #define AURORA_CORE_PLACEMENT_ASSIGN_ASSIGNMENT_H
 
 #include "core/base/limits.h"
-#include "core/placement/assign/placed_extras.h"
+#include "core/placement/assign/agent_counts.h"
 #include "core/placement/placement_impl.h"
 
 /* So many tests of index nodes take as long as one run of the filter. */
@@ -18,6 +18,17 @@ enum fit {
 struct choice {
     struct held_offer *agent; /* NULL: none, or the evaluation is interrupted */
     enum fit fit;
+};
+
+/* Where the extra instances of a job are (core/gate/surge.h). They leave soon, so spreading does not count them: an
+ * instance goes where it would without surge. Limit constraints do count them.
+ *
+ * An extra may leave no room for an instance on its agent. That of a drain therefore goes to the rack that the moving
+ * instance wants least. */
+struct placed_extras {
+    struct agent_counts per_agent;
+    struct aggregate hosts; /* for a drain, also those of the instances that it will move */
+    bool are_for_drain;
 };
 
 /* What the attempts of one evaluation share. */

@@ -8,41 +8,31 @@
 /* ---------------- the aggregate ---------------- */
 
 struct aggregate_count {
+    struct map_link by_key; /* first member; attribute, NUL, value */
     int32_t n;
-    UT_hash_handle hh; /* by key */
-    char key[];        /* attribute, NUL, value */
 };
 
-static struct aggregate_count *find_count(const struct aggregate *a, const char *key, uint32_t n)
+/* NULL: the value has no count, and `adds` is not set. */
+static struct aggregate_count *find_count(struct aggregate *a, struct str attribute, struct str value, bool adds)
 {
-    struct aggregate_count *c;
-    HASH_FIND(hh, a->table, key, n, c);
-    return c;
-}
+    char few[256], *text = few;
+    if ((size_t)attribute.n + 1 + value.n > sizeof(few)) text = xmalloc((size_t)attribute.n + 1 + value.n);
+    if (attribute.n) memcpy(text, attribute.p, attribute.n);
+    text[attribute.n] = '\0';
+    if (value.n) memcpy(text + attribute.n + 1, value.p, value.n);
 
-static uint32_t write_key(char *key, struct str attribute, struct str value)
-{
-    if (attribute.n) memcpy(key, attribute.p, attribute.n);
-    key[attribute.n] = '\0';
-    if (value.n) memcpy(key + attribute.n + 1, value.p, value.n);
-    return attribute.n + 1 + value.n;
+    struct str key = { text, attribute.n + 1 + value.n };
+    struct aggregate_count *c = (struct aggregate_count *)map_find(&a->counts, key);
+    if (!c && adds) c = map_add_new(&a->counts, key, sizeof(*c));
+    if (text != few) free(text);
+    return c;
 }
 
 static void count_value(struct aggregate *a, struct str attribute, struct str value, int32_t n)
 {
-    struct aggregate_count *new = xcalloc(1, sizeof(*new) + attribute.n + 1 + value.n);
-    uint32_t key_n = write_key(new->key, attribute, value);
-    struct aggregate_count *c = find_count(a, new->key, key_n);
-    if (c) {
-        free(new);
-    } else {
-        c = new;
-        HASH_ADD_KEYPTR(hh, a->table, c->key, key_n, c);
-    }
+    struct aggregate_count *c = find_count(a, attribute, value, true);
     c->n += n;
-    if (c->n) return;
-    HASH_DEL(a->table, c);
-    free(c);
+    if (!c->n) map_delete(&a->counts, c);
 }
 
 void aggregate_add(struct aggregate *a, const struct api_host_attributes *host, int32_t n)
@@ -55,21 +45,14 @@ void aggregate_add(struct aggregate *a, const struct api_host_attributes *host, 
 
 int32_t aggregate_get(const struct aggregate *a, struct str attribute, struct str value)
 {
-    if (!a || !a->table) return 0;
-    char few[256], *key = few;
-    if ((size_t)attribute.n + 1 + value.n > sizeof(few)) key = xmalloc((size_t)attribute.n + 1 + value.n);
-    const struct aggregate_count *c = find_count(a, key, write_key(key, attribute, value));
-    if (key != few) free(key);
+    if (!a || !a->counts.first) return 0;
+    const struct aggregate_count *c = find_count((struct aggregate *)a, attribute, value, false);
     return c ? c->n : 0;
 }
 
 void aggregate_release(struct aggregate *a)
 {
-    for (struct aggregate_count *c = a->table, *next; c; c = next) {
-        next = c->hh.next;
-        HASH_DEL(a->table, c);
-        free(c);
-    }
+    map_delete_all(&a->counts);
 }
 
 /* ---------------- vetoes ---------------- */

@@ -4,6 +4,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/hash.h"
+#include "core/base/map.h"
 #include "core/placement/agents/attributes.h"
 #include "core/placement/offers/resources.h"
 
@@ -34,9 +35,8 @@ enum { SCORE_STORAGE_CHECK = 0, SCORE_CONSTRAINT = 10000, SCORE_MAINTENANCE = 10
 int64_t resource_score(enum resource_kind kind, milli missing);
 
 /* Limit constraints count the tasks of a job per value of an attribute of their hosts. */
-struct aggregate_count;
 struct aggregate {
-    struct aggregate_count *table;
+    struct map counts;
 };
 /* So many more tasks of the job are on the host, or fewer if n is below 0. */
 void aggregate_add(struct aggregate *a, const struct api_host_attributes *host, int32_t n);

@@ -379,16 +379,14 @@ static struct api_attribute *attribute_named(struct api_host_attributes *h, stru
 /* Merges attributes of the same name into one with several values, and drops those without a value. */
 static void merge_attributes(struct api_host_attributes *h, const struct offer *o, struct arena *a)
 {
-    h->has_attributes = true;
-    h->attributes = ARENA_ARRAY(a, struct api_attribute, o->n_attributes);
+    THRIFT_SET(h, attributes, ARENA_ARRAY(a, struct api_attribute, o->n_attributes));
     for (uint32_t i = 0; i < o->n_attributes; i++) {
         if (!o->attributes[i].name.p || !o->attributes[i].value.p) continue;
         struct api_attribute *at = attribute_named(h, o->attributes[i].name);
         if (!at) {
             at = &h->attributes[h->n_attributes++];
             at->name = o->attributes[i].name;
-            at->has_values = true;
-            at->values = ARENA_ARRAY(a, struct str, o->n_attributes);
+            THRIFT_SET(at, values, ARENA_ARRAY(a, struct str, o->n_attributes));
         }
         at->values[at->n_values++] = o->attributes[i].value;
     }

@@ -21,18 +21,10 @@ static void add_resource(milli *v, const struct api_resource *r)
     if (r->has_num_gpus) v[RES_GPUS] += to_milli((double)r->num_gpus);
 }
 
-static const struct tier_setting *tier_of(const struct sched_config *sc, struct str name)
-{
-    if (!name.p) name = sc->default_tier;
-    for (uint32_t i = 0; i < sc->n_tiers; i++)
-        if (str_eq(sc->tiers[i].name, name)) return &sc->tiers[i];
-    return NULL;
-}
-
 void request_init(struct request *r, const struct api_task_config *config, const struct sched_config *sc)
 {
     *r = (struct request){ .tier = sc->default_tier };
-    const struct tier_setting *tier = tier_of(sc, config->tier);
+    const struct tier_setting *tier = tier_named(sc, config->tier.p ? config->tier : sc->default_tier);
     if (tier) {
         r->tier = tier->name;
         r->revocable = tier->revocable;

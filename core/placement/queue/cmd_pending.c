@@ -25,9 +25,8 @@ static struct str reason_of(struct command *c, const struct task *t, struct know
     group_reason(g, ",", &b);
     known = ARENA_NEW(&c->s->step.scratch, struct known_reason);
     known->group = g;
-    known->text = arena_str(c->a, buf_str(&b));
+    known->text = buf_take(&b, c->a);
     HASH_ADD_PTR(*all, group, known);
-    buf_release(&b);
     return known->text;
 }
 

@@ -1,6 +1,6 @@
-#include "core/placement/queue/secret_warnings.h"
-
+/* Lets a command that has succeeded read secrets before it responds, to warn of what a launch would find. */
 #include "core/placement/queue/secrets.h"
+
 #include "core/sched/long_command.h"
 
 #include <assert.h>

@@ -58,4 +58,11 @@ bool secrets_are_outdated(const struct sched *s, const struct group *g);
 void secrets_on_read(struct sched *s, const struct secret_read *result);
 void secrets_forget_group(struct sched *s, struct group *g);
 
+/* ---- secret_warnings.c: each function must be the handler's last call ---- */
+
+/* Warns if a task of this config would wait for a secret. */
+void secrets_warn_of_missing(struct command *c, const struct api_task_config *task);
+/* Warns if tasks would not get the stored value of this secret. */
+void secrets_warn_of_file(struct command *c, struct str role, struct str name);
+
 #endif

@@ -258,8 +258,7 @@ static void on_status(struct sched *s, const struct status_update *u)
     enum storage_outcome outcome = storage_script_outcome(u);
     if (outcome == OUTCOME_DONE) {
         directories_note_mounted(s, check->config);
-        buf_reset(&s->storage_checks->passed_agent);
-        buf_adds(&s->storage_checks->passed_agent, check->agent_id);
+        buf_set(&s->storage_checks->passed_agent, str_c(check->agent_id));
         check->state = STORAGE_PRESENT;
         check->passed_wall_ms = s->wall_ms;
         sched_timer_set(s, &check->timer, TIMER_NEEDS_NOTHING, PASS_MS, on_expired);

@@ -541,7 +541,7 @@ struct RemoveTasks {
   4: optional SaveJobRecord jobRecord
   5: optional api.PersistentVolume volume
   6: optional StoredSecret secret
-  /** Its record is removed: core/placement/agents/absent_hosts.h. */
+  /** Its record is removed: core/placement/agents/absent_hosts.c. */
   7: optional string forgottenHost
   /** Replaces the stored list. */
   8: optional NotifiedProblems notified

@@ -1,4 +1,4 @@
-/* core/placement/agents/absent_hosts.h */
+/* core/placement/agents/absent_hosts.c */
 #include "test/lib/sched_rig.h"
 
 #include <setjmp.h>

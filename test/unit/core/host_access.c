@@ -1,5 +1,5 @@
 /* Which Docker parameters and host paths the two lists admit. */
-#include "core/jobs/host_access.h"
+#include "core/jobs/validate.h"
 #include "core/launch/docker_parameters.h"
 #include "core/launch/host_paths.h"
 #include "core/launch/shared_storage.h"

@@ -1,10 +1,10 @@
 /* When the problems of jobs and agents begin and end, on virtual time. */
 #include "core/base/limits.h"
 #include "core/sched/sched_impl.h"
-#include "core/status/memory_kills.h"
+#include "core/status/problems.h"
+#include "core/status/status.h"
 #include "core/tasks/status_message.h"
 #include "core/usage/rows.h"
-#include "core/status/problems.h"
 #include "test/lib/update_rig.h"
 
 #include <setjmp.h>
