@@ -120,6 +120,8 @@ static bool check_process(struct checked_task *t, const char *where, const struc
 static bool check_sidecar(struct checked_task *t, const struct api_sidecar *s)
 {
     struct jobspec_report *r = t->report;
+
+    /* The name becomes part of a Mesos task id and of a path. */
     if (!str_is_alnum_or(s->name, "_-") || s->name.n > LIMIT_SIDECAR_NAME_BYTES)
         return report_error(r, NULL, "sidecars: a name must have 1 to %d letters, digits, '_' and '-' (got %s)",
                             LIMIT_SIDECAR_NAME_BYTES, report_quote(r, s->name));

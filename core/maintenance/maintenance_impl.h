@@ -7,7 +7,7 @@
 #include "core/sched/plan.h"
 
 /* Each of these changes the mode of a host, which must be known. */
-/* SCHEDULED: its offers are used last. Its tasks are left alone, also if it was being drained. */
+/* Its tasks are left alone, also if it was being drained. */
 void maintenance_set_mode(struct sched *s, struct str host, enum api_maintenance_mode mode);
 /* DRAINING: stores the request and begins to move the tasks to other hosts. */
 void maintenance_drain(struct sched *s, const struct api_host_maintenance_request *r);

@@ -15,7 +15,7 @@
 
 /* A problem that has been reported. Those of the present sweep are at the end of the map. */
 struct trouble {
-    struct map_link by_key; /* first member */
+    struct map_link by_key; /* first member; the kind as one byte, and the subject */
     uint64_t sweep;
 };
 

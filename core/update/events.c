@@ -1,4 +1,5 @@
-/* The stored events of a job update. The state of an update is that of its last event. */
+/* The stored events of a job update. The state of an update is that of its last event. Events are sorted by time, and
+ * the order must stay right when a leader's clock is behind that of its predecessor. */
 #include "core/update/engine.h"
 
 #include "core/base/logline.h"

@@ -18,7 +18,8 @@ enum {
 /* ---------------- stored tasks ---------------- */
 
 /* A task with `data` that has started on an agent proves that its instance has a volume there. Tasks are visited in the
- * order of their creation, so the latest one decides. */
+ * order of their creation, so the latest one decides. An older leader assigns such a task to any agent, but cannot
+ * launch it. */
 static void infer_volume(struct sched *s, const struct task *t)
 {
     if (!t->slave_id.p || !t->slave_host.p || !task_data_mb(t->config->api) ||
