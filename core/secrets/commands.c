@@ -6,6 +6,7 @@
 #include "core/sched/plan.h"
 #include "core/secrets/deleted.h"
 #include "core/secrets/users.h"
+#include "core/store/feature_records.h"
 #include "core/store/secret_records.h"
 #include "core/thrift/job_key.h"
 
@@ -160,7 +161,7 @@ static bool has_room_for(struct command *c, struct str role, uint32_t n_new)
 static bool may_get_value(struct command *c, struct str role, struct str environment, struct str name)
 {
     struct api_stored_secret secret = { .role = role, .name = name, .environment = environment };
-    if (!deleted_secret_is_full(c->s, &secret)) return true;
+    if (store_kept_value_count(c->s->store, stored_secret_key(&secret, c->a)) < LIMIT_KEPT_VALUES) return true;
     return REJECT(c,
                   "The secret %s has %d earlier values, which is the limit. Each is kept for 30 days. Wait for the "
                   "oldest to expire, or use another name.",
@@ -171,9 +172,9 @@ static bool may_get_value(struct command *c, struct str role, struct str environ
 static bool role_may_get_values(struct command *c, struct str role)
 {
     static const char wait[] = "which is the limit. Each is kept for 30 days. Wait for the oldest to expire.";
-    if (deleted_secrets_reach(c->s, role, LIMIT_ROLE_KEPT_VALUES))
+    if (store_kept_value_count(c->s->store, role) >= LIMIT_ROLE_KEPT_VALUES)
         return REJECT(c, "The role %s has %d earlier values of secrets, %s", role.p, LIMIT_ROLE_KEPT_VALUES, wait);
-    if (deleted_secrets_reach(c->s, (struct str){ 0 }, LIMIT_CLUSTER_KEPT_VALUES))
+    if (store_record_count(c->s->store, API_RECORD_KIND_DELETED_SECRET) >= LIMIT_CLUSTER_KEPT_VALUES)
         return REJECT(c, "The cluster has %d earlier values of secrets, %s", LIMIT_CLUSTER_KEPT_VALUES, wait);
     return true;
 }

@@ -47,60 +47,42 @@ static bool is_same_secret(const struct api_stored_secret *a, const struct api_s
 /* The kept values of one secret. */
 struct kept_values {
     const struct api_feature_record *first, *last; /* those with the highest and the lowest rank; NULL: none */
+    struct str free_key;
 };
 
-static struct kept_values find_values(const struct sched *s, const struct api_stored_secret *secret)
+/* The keys are that of the secret, and that key with #1, #2 and so on. Some of those may be free. */
+static struct kept_values find_values(struct sched *s, const struct api_stored_secret *secret)
 {
     struct kept_values all = { 0 };
-    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, KIND, r));) {
-        if (!can_be_restored(s, r) || !is_same_secret(r->sealed, secret)) continue;
+    struct str path = stored_secret_key(secret, &s->step.scratch);
+    uint32_t n_left = store_kept_value_count(s->store, path);
+    for (int slot = 0; !all.free_key.p || (n_left && slot < 2 * LIMIT_KEPT_VALUES); slot++) {
+        struct str key = slot ? arena_strf(&s->step.scratch, "%s#%d", path.p, slot) : path;
+        const struct api_feature_record *r = store_record(s->store, KIND, key);
+        if (r) n_left--;
+        if (!can_be_restored(s, r)) {
+            if (!all.free_key.p) all.free_key = key;
+            continue;
+        }
         if (!all.first || r->rank > all.first->rank) all.first = r;
         if (!all.last || r->rank < all.last->rank) all.last = r;
     }
     return all;
 }
 
-/* The keys are that of the secret, and that key with #1, #2 and so on. *ret_slot is the number in the result. */
-static struct str find_free_key(const struct sched *s, const struct api_stored_secret *secret, struct arena *a,
-                                int *ret_slot)
-{
-    struct str first = stored_secret_key(secret, a), key = first;
-    for (*ret_slot = 0; can_be_restored(s, store_record(s->store, KIND, key));)
-        key = arena_strf(a, "%.*s#%d", STR_ARG(first), ++*ret_slot);
-    return key;
-}
-
-bool deleted_secret_is_full(struct sched *s, const struct api_stored_secret *secret)
-{
-    int slot;
-    (void)find_free_key(s, secret, &s->step.scratch, &slot);
-    return slot >= LIMIT_KEPT_VALUES;
-}
-
-bool deleted_secrets_reach(const struct sched *s, struct str role, uint32_t limit)
-{
-    if (store_record_count(s->store, KIND) < limit) return false;
-    uint32_t n = 0;
-    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, KIND, r));)
-        n += can_be_restored(s, r) && (!role.p || str_eq(role, r->sealed->role));
-    return n >= limit;
-}
-
 void deleted_secret_keep(struct sched *s, const struct api_stored_secret *secret, enum kept_place place)
 {
-    struct arena *a = &s->step.scratch;
     struct kept_values all = find_values(s, secret);
-    int slot;
     struct api_feature_record r = { .kind = KIND,
-                                    .key = find_free_key(s, secret, a, &slot),
-                                    .sealed = thrift_clone(&api_stored_secret_desc, secret, a) };
+                                    .key = all.free_key,
+                                    .sealed = thrift_clone(&api_stored_secret_desc, secret, &s->step.scratch) };
     THRIFT_SET(&r, expires_ms, s->wall_ms + KEPT_MS);
     if (all.first) THRIFT_SET(&r, rank, place == RESTORED_FIRST ? all.first->rank + 1 : all.last->rank - 1);
     step_save_record(&s->step, &r);
     watch_expiry(s);
 }
 
-const struct api_feature_record *deleted_secret_find(const struct sched *s, const struct api_stored_secret *secret)
+const struct api_feature_record *deleted_secret_find(struct sched *s, const struct api_stored_secret *secret)
 {
     return find_values(s, secret).first;
 }

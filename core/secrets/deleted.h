@@ -10,14 +10,10 @@ extern const struct sched_feature deleted_secrets_feature;
  * reach every one. */
 enum kept_place { RESTORED_FIRST, RESTORED_LAST };
 
-/* Whether the secret may get no further value. A deletion and a restore add none, so they are always possible. */
-bool deleted_secret_is_full(struct sched *s, const struct api_stored_secret *secret);
-/* Whether the role has at least this many kept values. An unset role selects all. */
-bool deleted_secrets_reach(const struct sched *s, struct str role, uint32_t limit);
 /* Keeps a copy of a stored secret, which the caller then replaces or removes. */
 void deleted_secret_keep(struct sched *s, const struct api_stored_secret *secret, enum kept_place place);
 /* The value that a restore takes. NULL: there is none. */
-const struct api_feature_record *deleted_secret_find(const struct sched *s, const struct api_stored_secret *secret);
+const struct api_feature_record *deleted_secret_find(struct sched *s, const struct api_stored_secret *secret);
 /* Sets r->deleted, in `a`. An unset role or environment selects all. */
 void deleted_secrets_list(const struct sched *s, struct str role, struct str environment, struct api_secrets_result *r,
                           struct arena *a);

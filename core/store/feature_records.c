@@ -30,6 +30,27 @@ uint32_t store_record_count(const struct store *s, enum api_record_kind kind)
     return map_count(table_of(s, kind));
 }
 
+struct kept_count {
+    struct map_link by_owner; /* first member */
+    uint32_t n;
+};
+
+uint32_t store_kept_value_count(const struct store *s, struct str owner)
+{
+    const struct kept_count *c = (const struct kept_count *)map_find(&s->kept_counts, owner);
+    return c ? c->n : 0;
+}
+
+/* The owner is the part of the key before the separator. */
+static void count_kept_value(struct store *s, struct str key, char separator, int32_t change)
+{
+    struct str owner = str_cut(&key, separator);
+    struct kept_count *c = (struct kept_count *)map_find(&s->kept_counts, owner);
+    if (!c) c = map_add_new(&s->kept_counts, owner, sizeof(*c));
+    c->n += (uint32_t)change;
+    if (!c->n) map_delete(&s->kept_counts, c);
+}
+
 int store_apply_record(struct store *s, const struct api_feature_record *r)
 {
     /* A kind of a later release is dropped, like an unknown field. */
@@ -39,13 +60,18 @@ int store_apply_record(struct store *s, const struct api_feature_record *r)
 
     assert((unsigned)r->kind < RECORD_KINDS);
     struct map *table = &s->records[r->kind];
-    if (!r->removed) return record_put(s, table, r->key, &api_feature_record_desc, r);
-
-    record_remove(s, table, r->key);
-    return 0;
+    uint32_t n_before = map_count(table);
+    int err = r->removed ? 0 : record_put(s, table, r->key, &api_feature_record_desc, r);
+    if (r->removed) record_remove(s, table, r->key);
+    if (table == &s->records[API_RECORD_KIND_DELETED_SECRET]) {
+        count_kept_value(s, r->key, '/', (int32_t)(map_count(table) - n_before));
+        count_kept_value(s, r->key, '#', (int32_t)(map_count(table) - n_before));
+    }
+    return err;
 }
 
 void store_clear_records(struct store *s)
 {
     for (unsigned kind = 0; kind < RECORD_KINDS; kind++) record_clear(s, &s->records[kind]);
+    map_delete_all(&s->kept_counts);
 }

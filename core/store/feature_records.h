@@ -13,6 +13,8 @@ const struct api_feature_record *store_record(const struct store *s, enum api_re
 const struct api_feature_record *store_next_record(const struct store *s, enum api_record_kind kind,
                                                    const struct api_feature_record *after);
 uint32_t store_record_count(const struct store *s, enum api_record_kind kind);
+/* The records of DELETED_SECRET that a role has, or a secret with this key. */
+uint32_t store_kept_value_count(const struct store *s, struct str owner);
 
 /* For store_apply() and store_reset(). */
 int store_apply_record(struct store *s, const struct api_feature_record *r);

@@ -146,6 +146,7 @@ struct store {
     uint32_t n_sorted_secrets, cap_sorted_secrets;
     struct map operations;            /* struct record */
     struct map records[RECORD_KINDS]; /* struct record: feature_records.c */
+    struct map kept_counts;           /* for store_kept_value_count() */
     struct map updates;
     struct update_entry *updates_by_status[UPDATE_STATES];
     struct update_entry *updates_by_time; /* the most recently modified last, unless: */

@@ -339,6 +339,7 @@ static void a_secret_with_too_many_values_gets_no_further_one(void **state)
     assert_string_equal(restore(r), TEXT("v%d", LIMIT_KEPT_VALUES - 1));
 
     r->clock_set_ms = INT64_C(31) * 24 * 3600 * 1000;
+    rig_run(r, 11 * 60 * 1000);
     assert_string_equal(set_secret(r, "role", "db", "more"), REPLACED("role/db"));
 }
 
@@ -356,6 +357,7 @@ static void a_role_with_too_many_values_gets_no_further_one(void **state)
     assert_string_equal(restore(r), "first");
 
     r->clock_set_ms = INT64_C(31) * 24 * 3600 * 1000;
+    rig_run(r, 11 * 60 * 1000);
     assert_string_equal(set_secret(r, "role", "db", "more"), REPLACED("role/db"));
 }
 
