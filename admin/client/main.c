@@ -3,8 +3,10 @@
 #include "admin/client/command_list.h"
 #include "admin/client/complete.h"
 #include "admin/client/lib/forced_kills.h"
+#include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/terminal.h"
+#include "admin/client/operator/admin.h"
 #include "admin/client/verbs.h"
 
 #include "build_info.h"
@@ -34,8 +36,11 @@ static enum status run(const struct verb *v, const char *command, int argc, char
     if (st && st != STATUS_USAGE && v->is_monitor) return (enum status)MONITOR_UNKNOWN;
     if (st || done) return st;
 
+    struct cluster *c = NULL;
+    if (v->run_in) st = client.is_admin ? admin_cluster(&c) : verb_cluster(v, &c);
+    if (!st) st = v->run_in ? v->run_in(c) : v->run();
+
     /* After any other result, the scheduler is unlikely to respond. */
-    st = v->run();
     if (st == STATUS_OK || st == STATUS_FAILED) forced_kills_report();
     return st;
 }

@@ -90,7 +90,7 @@ const struct verb *noun_verb(const struct noun *n)
 
 bool verb_is_heading(const struct verb *v)
 {
-    return !v->run;
+    return !v->run && !v->run_in;
 }
 
 const struct verb *verb_find(const struct verb *const *list, const char *name)

@@ -22,16 +22,14 @@ static const struct option key_options[] = {
     OPTIONS_END,
 };
 
-enum status application_fetch(const struct job_key *key, bool with_changes, struct cluster **ret_cluster,
+enum status application_fetch(struct cluster *c, struct api_job_key key, bool with_changes,
                               const struct api_application **ret)
 {
     struct api_application *app = ARENA_NEW(&client.arena, struct api_application);
     *ret = app;
-    struct api_job_key application = key->job;
-    struct api_get_application_args args = { .application = &application };
+    struct api_get_application_args args = { .application = &key };
     if (with_changes) THRIFT_SET(&args, with_changes, true);
-    enum status st = cluster_find(key->cluster, ret_cluster);
-    return st ? st : rpc_fetch_existing(*ret_cluster, API_METHOD_GET_APPLICATION, &args, &api_application_desc, app);
+    return rpc_fetch_existing(c, API_METHOD_GET_APPLICATION, &args, &api_application_desc, app);
 }
 
 const struct api_application *application_among(const struct api_applications_result *all,
@@ -72,15 +70,11 @@ static void print_list(const struct api_applications_result *all)
     table_print(&table);
 }
 
-static enum status list(void)
+static enum status list(struct cluster *c)
 {
-    struct cluster *c;
     struct api_applications_result all;
-    enum status st = pattern_complete(&app_list, &o.pattern);
-    if (!st) st = cluster_find(o.pattern.cluster, &c);
-    if (!st)
-        st = rpc_fetch_existing(c, API_METHOD_LIST_APPLICATIONS, &(struct api_list_applications_args){ 0 },
-                                &api_applications_result_desc, &all);
+    enum status st = rpc_fetch_existing(c, API_METHOD_LIST_APPLICATIONS, &(struct api_list_applications_args){ 0 },
+                                        &api_applications_result_desc, &all);
     if (st) return st;
 
     uint32_t n = 0;
@@ -102,7 +96,7 @@ const struct verb app_list = {
     .name = "list",
     .summary = "List the applications, with their releases and addresses",
     .options = list_options,
-    .run = list,
+    .run_in = list,
 };
 
 /* ---- status ---- */
@@ -134,11 +128,10 @@ static void print_jobs(const struct api_application *app)
         if (j->note.n) printf("%s: %s\n", job_key_text(j->key, &client.arena).p, one_line(j->note));
 }
 
-enum status app_show_status(const struct job_key *key)
+enum status app_show_status(struct cluster *c, struct api_job_key key)
 {
-    struct cluster *c;
     const struct api_application *app;
-    enum status st = application_fetch(key, false, &c, &app);
+    enum status st = application_fetch(c, key, false, &app);
     if (st) return st;
     if (client.json) return print_json(&api_application_desc, app);
 
@@ -152,16 +145,16 @@ enum status app_show_status(const struct job_key *key)
     return STATUS_OK;
 }
 
-static enum status show_status(void)
+static enum status show_status(struct cluster *c)
 {
-    return app_show_status(&o.key);
+    return app_show_status(c, o.key.job);
 }
 
 const struct verb app_status = {
     .name = "status",
     .summary = "Show which release an application and each of its jobs run",
     .options = key_options,
-    .run = show_status,
+    .run_in = show_status,
 };
 
 /* ---- history ---- */
@@ -191,11 +184,10 @@ static void print_changes(const struct api_release *r)
     }
 }
 
-static enum status history(void)
+static enum status history(struct cluster *c)
 {
-    struct cluster *c;
     const struct api_application *app;
-    enum status st = application_fetch(&o.key, true, &c, &app);
+    enum status st = application_fetch(c, o.key.job, true, &app);
 
     /* Release 0.10.0 ignores withChanges. */
     for (uint32_t i = 0; !st && i < app->n_releases; i++)
@@ -214,7 +206,7 @@ const struct verb app_history = {
     .name = "history",
     .summary = "List the last 20 releases of an application, with their values and changes",
     .options = key_options,
-    .run = history,
+    .run_in = history,
 };
 
 /* ---- revert and abort ---- */
@@ -239,20 +231,19 @@ static const struct option revert_options[] = {
 };
 
 /* The status for a call that has ended with `st`: STATUS_PARAMETER if there is no such application. */
-static enum status status_of_call(enum status st)
+static enum status status_of_call(struct cluster *c, enum status st)
 {
-    struct cluster *c;
     struct api_response *r;
     struct api_get_release_args args = { .application = &o.key.job };
-    if (st != STATUS_REFUSED || cluster_find(o.key.cluster, &c)) return st;
+    if (st != STATUS_REFUSED) return st;
     if (rpc_call(c, API_METHOD_GET_RELEASE, &args, RPC_REPEAT, &client.arena, &r)) return st;
     return r->response_code == API_RESPONSE_CODE_INVALID_REQUEST ? STATUS_PARAMETER : st;
 }
 
-static enum status revert(void)
+static enum status revert(struct cluster *c)
 {
     o.revert.message = o.message;
-    return status_of_call(release_revert(&o.key, o.revert));
+    return status_of_call(c, release_revert(c, o.key.job, o.revert));
 }
 
 const struct verb app_revert = {
@@ -262,23 +253,21 @@ const struct verb app_revert = {
         "It needs no file, and runs no batch job. Without --to, it undoes the newest release, and only if that "
         "has succeeded, is no revert, and none is in progress. Otherwise it lists the numbers, and exits with 10.",
     .options = revert_options,
-    .run = revert,
+    .run_in = revert,
 };
 
-static enum status abort_release(void)
+static enum status abort_release(struct cluster *c)
 {
-    struct cluster *c;
     const struct api_release_result *result;
     struct api_abort_release_args args = { .application = &o.key.job, .message = str_c(o.message) };
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = rpc_wait_ready(c);
-    if (!st && client.dry_run) return status_of_call(plan_show(c, API_METHOD_ABORT_RELEASE, &args));
+    enum status st = rpc_wait_ready(c);
+    if (!st && client.dry_run) return status_of_call(c, plan_show(c, API_METHOD_ABORT_RELEASE, &args));
 
     struct api_response *dry = NULL;
     if (!st) st = rpc_dry_run(c, API_METHOD_ABORT_RELEASE, &args, &dry);
     if (!st) st = consent_obtain(dry->plan, API_METHOD_ABORT_RELEASE, "The release goes on.");
     if (!st) st = release_call(c, API_METHOD_ABORT_RELEASE, &args, RPC_ONCE, &result);
-    return st ? status_of_call(st) : release_follow(c, result, GOAL_ROLLBACK);
+    return st ? status_of_call(c, st) : release_follow(c, result, GOAL_ROLLBACK);
 }
 
 const struct verb app_abort = {
@@ -286,5 +275,5 @@ const struct verb app_abort = {
     .summary = "Roll the release in progress back, and drop the one that waits",
     .description = "It asks before it kills a batch job that is running. A revert cannot be aborted.",
     .options = abort_options,
-    .run = abort_release,
+    .run_in = abort_release,
 };

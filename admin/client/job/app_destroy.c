@@ -158,12 +158,10 @@ static void await_files(struct cluster *c, const struct api_environment_data *de
 
 /* ---- the command ---- */
 
-static enum status destroy(void)
+static enum status destroy(struct cluster *c)
 {
-    struct cluster *c = NULL;
     const struct api_application *app = NULL;
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = find_application(c, &client.arena, &app);
+    enum status st = find_application(c, &client.arena, &app);
     if (st) return st;
     if (!app && !o.if_exists)
         return fail(STATUS_PARAMETER, "Application %s does not exist. See 'aurora app list'.", name_text());
@@ -211,5 +209,5 @@ const struct verb app_destroy = {
                    "--with-data first makes a last copy of data that has backups. It keeps the secrets "
                    "for 30 days. For --with-data, a token needs --destroy besides --deploy.",
     .options = options,
-    .run = destroy,
+    .run_in = destroy,
 };

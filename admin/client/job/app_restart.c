@@ -61,11 +61,10 @@ static enum status list_services(struct cluster *c, const struct api_application
     return st;
 }
 
-static enum status restart(void)
+static enum status restart(struct cluster *c)
 {
-    struct cluster *c;
     const struct api_application *app;
-    enum status st = application_fetch(&o.key, false, &c, &app);
+    enum status st = application_fetch(c, o.key.job, false, &app);
     if (st) return st;
     if (app->active_release)
         return fail(STATUS_REFUSED, "Release %d is in progress. Wait for its end, or run 'aurora app abort %s'.",
@@ -85,5 +84,5 @@ const struct verb app_restart = {
         "They keep their stored images, and no batch job runs. The first service that does not work afterwards "
         "ends it, with exit status 4.",
     .options = options,
-    .run = restart,
+    .run_in = restart,
 };

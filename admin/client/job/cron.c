@@ -62,13 +62,11 @@ const struct verb cron_schedule = {
 
 /* ---- deschedule ---- */
 
-static enum status deschedule(void)
+static enum status deschedule(struct cluster *c)
 {
-    struct cluster *c;
     struct api_response *r;
     struct api_deschedule_cron_job_args args = { &o.key.job };
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = rpc_ask(c, API_METHOD_DESCHEDULE_CRON_JOB, &args, RPC_ONCE, &client.arena, &r);
+    enum status st = rpc_ask(c, API_METHOD_DESCHEDULE_CRON_JOB, &args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
     rpc_say_messages(r);
     return output_done(job_json(&o.key), "Cron descheduling succeeded.");
@@ -79,7 +77,7 @@ const struct verb cron_deschedule = {
     .summary = "Remove a cron job; 'job stop' can be undone",
     .description = "A run in progress continues; 'aurora job killall' stops it.",
     .options = job_options,
-    .run = deschedule,
+    .run_in = deschedule,
 };
 
 /* ---- start ---- */
@@ -110,13 +108,11 @@ static void print_start(struct cluster *c)
         printf("The cron job has been started: %s\n", job_page(c, &o.key.job));
 }
 
-static enum status start(void)
+static enum status start(struct cluster *c)
 {
     struct job job;
-    struct cluster *c;
     struct api_start_cron_job_args args = { &o.key.job };
     enum status st = o.file ? jobfile_find(o.file, &o.key, &job) : STATUS_OK;
-    if (!st) st = cluster_find(o.key.cluster, &c);
     if (!st && o.wait) st = rpc_wait_ready(c);
     const struct api_job_status_result *before = !st && o.wait ? diagnosis_fetch(c, &o.key, &client.arena) : NULL;
     if (!st) st = rpc_do(c, API_METHOD_START_CRON_JOB, &args, RPC_ONCE);
@@ -134,7 +130,7 @@ const struct verb cron_start = {
     .description = "Without --wait the exit status is 0, as in Aurora, even if the job skips the run because another "
                    "is in progress.",
     .options = start_options,
-    .run = start,
+    .run_in = start,
 };
 
 /* ---- show ---- */
@@ -166,13 +162,11 @@ static void print_job(struct cluster *c, const struct api_job_summary *s)
     if (status && !client.json) diagnosis_print_runs(status);
 }
 
-static enum status show(void)
+static enum status show(struct cluster *c)
 {
-    struct cluster *c;
     struct api_response *r;
     struct api_get_job_summary_args args = { .role = o.key.job.role, .job = &o.key.job };
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = rpc_ask(c, API_METHOD_GET_JOB_SUMMARY, &args, RPC_REPEAT, &client.arena, &r);
+    enum status st = rpc_ask(c, API_METHOD_GET_JOB_SUMMARY, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     const struct api_job_summary *s = find(r->result->job_summary_result);
     if (s) {
@@ -190,5 +184,5 @@ const struct verb cron_show = {
     .name = "show",
     .summary = "Show the last and the next runs of a cron job",
     .options = job_options,
-    .run = show,
+    .run_in = show,
 };

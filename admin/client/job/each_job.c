@@ -89,33 +89,24 @@ enum status services_of_pattern(struct job_pattern *p, struct key_list *ret)
     return ret->n ? STATUS_OK : fail(STATUS_PARAMETER, "No active service matches the pattern.");
 }
 
-enum status only_key_of_file(job_filter wants, struct job_key *key)
-{
-    if (!file) return STATUS_OK;
-    struct key_list keys;
-    enum status st = keys_of_file(wants, &keys);
-    if (st) return st;
-    if (keys.n == 1) {
-        *key = keys.v[0];
-        return STATUS_OK;
-    }
-
-    say("This takes one job, but %s has %u that it applies to. Give a key instead.", file, keys.n);
-    for (uint32_t i = 0; i < keys.n; i++) say("  %s", keys.v[i].text);
-    return STATUS_USAGE;
-}
-
 /* ---- acting ---- */
 
+static enum status act_on(const struct job_key *key, struct each_job how)
+{
+    struct cluster *c;
+    enum status st = cluster_find(key->cluster, &c);
+    return st ? st : how.act(c);
+}
+
 /* What `act` prints becomes an element of the list. After an error that may be nothing. */
-static enum status collect_result(enum status (*act)(void), struct buf *list)
+static enum status collect_result(const struct job_key *key, struct each_job how, struct buf *list)
 {
     char *text = NULL;
     size_t n = 0;
     FILE *real = stdout;
     stdout = open_memstream(&text, &n);
     if (!stdout) abort();
-    enum status st = act();
+    enum status st = act_on(key, how);
     (void)fclose(stdout);
     stdout = real;
 
@@ -140,7 +131,7 @@ static enum status act_on_all(struct key_list keys, struct job_key *key, const s
         rpc_resume_warnings(key->text);
         if (how.heading && !is_list) printf("%s %s.\n", how.heading, key->text);
         (void)fflush(stdout);
-        st = is_list ? collect_result(how.act, &list) : how.act();
+        st = is_list ? collect_result(key, how, &list) : act_on(key, how);
 
         /* `job run` may have ended before it came to this job. */
         lacks_job |= st == STATUS_PARAMETER;
@@ -168,15 +159,31 @@ enum status for_each_job_in(const char *path, struct job_key *key, struct job *j
 
     *key = keys[0];
     *job = jobs.v[0];
-    return how.act();
+    return act_on(key, how);
 }
 
 enum status for_key_or_file(struct job_key *key, struct each_job how)
 {
-    if (!file) return how.act();
+    if (!file) return act_on(key, how);
     struct key_list keys;
     enum status st = keys_of_file(how.wants, &keys);
     if (st) return st;
     if (!keys.n) warn("%s has no job that this applies to", file);
     return for_each_key(keys, key, how);
+}
+
+enum status for_only_job(struct job_key *key, struct each_job how)
+{
+    if (!file) return act_on(key, how);
+    struct key_list keys;
+    enum status st = keys_of_file(how.wants, &keys);
+    if (st) return st;
+    if (keys.n == 1) {
+        *key = keys.v[0];
+        return act_on(key, how);
+    }
+
+    say("This takes one job, but %s has %u that it applies to. Give a key instead.", file, keys.n);
+    for (uint32_t i = 0; i < keys.n; i++) say("  %s", keys.v[i].text);
+    return STATUS_USAGE;
 }

@@ -36,15 +36,13 @@ enum status keys_of_file(job_filter wants, struct key_list *ret);
 enum status jobs_of_pattern_or_file(const struct verb *v, struct job_pattern *p, struct job_list *ret);
 /* The active services that fit the pattern. It is an error if there is none. */
 enum status services_of_pattern(struct job_pattern *p, struct key_list *ret);
-/* Sets the key if the argument is a file, which must then have exactly one job that is wanted. */
-enum status only_key_of_file(job_filter wants, struct job_key *key);
 
 struct each_job {
-    enum status (*act)(void); /* on the job that is in *key */
-    const char *heading;      /* printed before each key; NULL: `act` names the job itself */
-    job_filter wants;         /* of a file; may be NULL */
-    bool backwards;           /* the last job goes first, since it may need those before it */
-    bool prints_json;         /* even without --json */
+    enum status (*act)(struct cluster *c); /* on the job that is in *key */
+    const char *heading;                   /* printed before each key; NULL: `act` names the job itself */
+    job_filter wants;                      /* of a file; may be NULL */
+    bool backwards;                        /* the last job goes first, since it may need those before it */
+    bool prints_json;                      /* even without --json */
 };
 
 /* Puts each key into *key, and acts. JSON results become a list. The first error ends it, except that of a missing
@@ -52,6 +50,8 @@ struct each_job {
 enum status for_each_key(struct key_list keys, struct job_key *key, struct each_job how);
 /* The same for the jobs of file_argument(). Without one, it only acts. */
 enum status for_key_or_file(struct job_key *key, struct each_job how);
+/* The same, but a file must have exactly one job that is wanted, and there is no list. */
+enum status for_only_job(struct job_key *key, struct each_job how);
 /* For a subcommand that takes [KEY] FILE and needs the jobs themselves: each is put into *job too. With a key or only
  * one job, it only acts. */
 enum status for_each_job_in(const char *path, struct job_key *key, struct job *job, struct each_job how);

@@ -140,13 +140,11 @@ static const char *path_for(const struct stream *s)
     return buf_take(&out, &client.arena).p;
 }
 
-static enum status run(void)
+static enum status run(struct cluster *c)
 {
-    struct cluster *c;
     struct stream s = { .events.on_event = on_event, .wait = { .pause_ms = AGAIN_MS, .limit_ms = PATIENCE_MS } };
-    enum status st = pattern_complete(&events, &o.pattern);
-    if (!st) st = cluster_find(o.pattern.cluster, &c);
-    while (!st && wait_round(&s.wait)) {
+    enum status st = STATUS_OK;
+    while (wait_round(&s.wait)) {
         st = rpc_stream(c, path_for(&s), on_piece, &s);
         if (st && st != STATUS_NETWORK) break;
         if (!s.said_lost) warn("Cannot connect to the scheduler of %s. Retrying for 10 minutes.", c->name);
@@ -163,5 +161,5 @@ const struct verb events = {
     .summary = "Stream the events of tasks, jobs, updates and hosts",
     .description = "Prints events until it is interrupted. With --json, each line is an object.",
     .options = options,
-    .run = run,
+    .run_in = run,
 };

@@ -56,13 +56,11 @@ static void note_instances(const struct job_key *added)
     note("Querying instance statuses: [%s]", buf_take(&ids, &client.arena).p);
 }
 
-static enum status run(void)
+static enum status run(struct cluster *c)
 {
-    struct cluster *c;
     struct tasks active = { 0 };
     struct job_key whole = { .job = o.key.job };
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = tasks_of_job(c, &whole, true, false, &client.arena, &active);
+    enum status st = tasks_of_job(c, &whole, true, false, &client.arena, &active);
     if (!st) st = check_instances(&o.key, &active);
     if (st) return st;
     struct api_instance_key key = { .job_key = &o.key.job, .has_instance_id = true, .instance_id = o.key.instances[0] };
@@ -86,5 +84,5 @@ const struct verb job_add = {
     .name = "add",
     .summary = "Add instances to a job; see 'job scale'",
     .options = options,
-    .run = run,
+    .run_in = run,
 };

@@ -37,12 +37,11 @@ static enum status compare_cron(struct cluster *c, const struct job *job)
     return print_diff(st ? &none : now, job->description);
 }
 
-static enum status compare(void)
+static enum status compare(struct cluster *c)
 {
-    struct cluster *c, *from;
+    struct cluster *from;
     struct job job = o.job;
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = aurora_job_prepare(c, &job);
+    enum status st = aurora_job_prepare(c, &job);
     if (!st && job_populate(c, job.description)) st = STATUS_CONFIG;
     if (st) return st;
     if (o.from.cluster) {

@@ -224,9 +224,10 @@ static enum status watch(struct watcher *w)
     return w->fatal;
 }
 
-static enum status list_endpoints(void)
+static enum status list_endpoints(struct cluster *c)
 {
     static struct watcher w = { .events = { .on_event = on_event, .arg = &w } };
+    w.cluster = c;
     w.has_published = false;
     if (o.reload && !o.output) return usage_error(&job_endpoints, "--reload requires --output with a file");
     if (client.json && strcmp(o.style.format, "text") != 0)
@@ -241,8 +242,7 @@ static enum status list_endpoints(void)
     w.events_path = arena_strf(&client.arena, "/api/v1/events?kind=task&job=%s", job).p;
 
     /* Errors in the first round are mistakes in the command line. Later ones are retried. */
-    enum status st = cluster_find(o.key.cluster, &w.cluster);
-    if (!st) st = publish_once(&w);
+    enum status st = publish_once(&w);
     return st || !o.watch ? st : watch(&w);
 }
 
@@ -256,12 +256,9 @@ static enum status run(void)
     if (o.output && strcmp(o.output, "-") == 0) o.output = NULL;
 
     /* A load balancer's list is that of one job. */
-    if (o.watch || o.output || strcmp(o.style.format, "text") != 0) {
-        enum status st = only_key_of_file(serves_a_port, &o.key);
-        return st ? st : list_endpoints();
-    }
+    bool takes_one = o.watch || o.output || strcmp(o.style.format, "text") != 0;
     struct each_job how = { .act = list_endpoints, .heading = "Endpoints of", .wants = serves_a_port };
-    return for_key_or_file(&o.key, how);
+    return takes_one ? for_only_job(&o.key, how) : for_key_or_file(&o.key, how);
 }
 
 const struct verb job_endpoints = {

@@ -145,12 +145,10 @@ static void warn_of_schedule(struct cluster *c)
              o.key.text);
 }
 
-static enum status run(const char *verb)
+static enum status run(struct cluster *c, const char *verb)
 {
-    struct cluster *c;
     struct job job;
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st && o.config) st = jobfile_find(o.config, &o.key, &job);
+    enum status st = o.config ? jobfile_find(o.config, &o.key, &job) : STATUS_OK;
     if (!st) st = o.no_batching && !o.key.has_instances && !o.dry_run ? kill_at_once(c) : kill_selected(c);
     if (!st && !o.key.has_instances) warn_of_schedule(c);
     if (st || o.dry_run) return st;
@@ -159,17 +157,17 @@ static enum status run(const char *verb)
     return STATUS_OK;
 }
 
-static enum status run_kill(void)
+static enum status run_kill(struct cluster *c)
 {
-    if (o.key.has_instances) return run("kill");
+    if (o.key.has_instances) return run(c, "kill");
     return fail(STATUS_PARAMETER,
                 "No instances given. Append them to the job key, as in %s/0-3, or use 'aurora job killall'.",
                 o.key.text);
 }
 
-static enum status run_killall(void)
+static enum status run_killall(struct cluster *c)
 {
-    return run("killall");
+    return run(c, "killall");
 }
 
 static enum status killall_each(void)
@@ -183,7 +181,7 @@ const struct verb job_kill = {
     .summary = "Kill instances of a job",
     .description = "Kills the instances in batches, and waits until the tasks of each batch have terminated.",
     .options = kill_options,
-    .run = run_kill,
+    .run_in = run_kill,
 };
 
 const struct verb job_killall = {

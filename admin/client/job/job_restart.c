@@ -417,7 +417,7 @@ static void warn_of_hidden_secrets(struct cluster *c)
 
 static bool has_given_up;
 
-static enum status restart_job(void)
+static enum status restart_job(struct cluster *c)
 {
     /* What has broken one job, such as a wrong secret, would break the next. */
     if (has_given_up) {
@@ -425,12 +425,10 @@ static enum status restart_job(void)
         return STATUS_OK;
     }
 
-    struct cluster *c;
     struct job job;
     struct tasks active = { 0 };
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st && o.abort) return rolling_restart_abort(c, &o.key, o.dry_run);
-    if (!st && o.config) st = jobfile_find(o.config, &o.key, &job);
+    if (o.abort) return rolling_restart_abort(c, &o.key, o.dry_run);
+    enum status st = o.config ? jobfile_find(o.config, &o.key, &job) : STATUS_OK;
     if (!st && o.if_outdated) st = select_outdated(c);
     if (!st && o.if_outdated) warn_of_hidden_secrets(c);
     if (!st && o.if_outdated && !o.key.n_instances) {

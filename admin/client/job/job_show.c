@@ -38,13 +38,12 @@ static enum status check_task(const struct api_task_config *written)
     return valid ? STATUS_OK : fail(STATUS_CONFIG, "%s: %s", o.file, report.error.text.p);
 }
 
-static enum status run_inspect(void)
+static enum status run_inspect(struct cluster *c)
 {
+    (void)c; /* it was looked up, because a key with a typing error is no valid one */
     struct job job = o.job;
-    struct cluster *c;
     struct buf out = { 0 };
-    enum status st = cluster_find(o.key.cluster, &c); /* a key with a typing error is no valid one */
-    if (!st) st = check_task(job.description->task_config);
+    enum status st = check_task(job.description->task_config);
     if (st) return st;
     jobfile_warn_of_rejections(o.file, &job); /* no errors: released clients exit with status 0 */
     jobspec_write(&out, job.description, o.raw || client.json ? JOBSPEC_LONG : jobspec_best_format(job.description));
@@ -136,14 +135,12 @@ static void write_export(struct buf *out, struct jobspec *spec)
     if (jobspec_has_own_update(spec)) warn("the job's update settings are left out; --settings adds them");
 }
 
-static enum status run_export(void)
+static enum status run_export(struct cluster *c)
 {
-    struct cluster *c;
     struct jobspec spec = { 0 };
     struct buf out = { 0 };
     if (o.settings && o.no_settings) return usage_error(&job_export, "--settings excludes --no-settings");
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = export_version(c, &spec);
+    enum status st = export_version(c, &spec);
     if (!st && !spec.job) st = job_description(c, &o.key, &spec.job);
     if (!st) st = check_not_filtered(c, spec.job);
     if (st) return st;

@@ -372,7 +372,7 @@ static enum status run(void)
             arena_release(&a);
             buf_release(&json);
             job_reports_release(&reports);
-            return app_show_status(&(struct job_key){ .cluster = jobs.v[i].cluster->name, .job = jobs.v[i].key });
+            return app_show_status(jobs.v[i].cluster, jobs.v[i].key);
         } else if (!st && (file_argument() || (pattern.single && !client.json))) {
             warn_if_job_is_unknown(jobs.v[i].cluster, &key.job);
         }

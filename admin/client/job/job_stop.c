@@ -36,14 +36,12 @@ static const struct option stop_options[] = {
 };
 
 /* Without the user's consent it does nothing, and the scheduler then rejects the stop. */
-static enum status abort_update(const struct job_key *job)
+static enum status abort_update(struct cluster *c, const struct job_key *job)
 {
     if (!aborts_update && !user_can_be_asked()) return STATUS_OK;
 
-    struct cluster *c;
     struct api_job_update_key *update = NULL;
-    enum status st = cluster_find(job->cluster, &c);
-    if (!st) st = rpc_wait_ready(c);
+    enum status st = rpc_wait_ready(c);
     if (!st) st = update_find_active(c, &job->job, &update);
     if (st || !update) return st;
     if (!aborts_update &&
@@ -54,11 +52,11 @@ static enum status abort_update(const struct job_key *job)
     return rpc_do(c, API_METHOD_ABORT_JOB_UPDATE, &args, RPC_ONCE);
 }
 
-static enum status stop(void)
+static enum status stop(struct cluster *c)
 {
-    enum status st = abort_update(&key);
+    enum status st = abort_update(c, &key);
     if (st) return st;
-    struct rollout rollout = { .key = &key, .stops_job = true, .action = "STOP" };
+    struct rollout rollout = { .cluster = c, .key = &key, .stops_job = true, .action = "STOP" };
     return rollout_call(&rollout, API_METHOD_STOP_JOB, &(struct api_stop_job_args){ &key.job });
 }
 
@@ -82,32 +80,32 @@ const struct verb job_stop = {
 
 /* The scheduler neither starts nor forgets a job whose last instances are still shutting down, as they are after
  * `job stop --detach`. */
-static enum status wait_for_shutdown(struct cluster **ret)
+static enum status wait_for_shutdown(struct cluster *c)
 {
-    enum status st = cluster_find(key.cluster, ret);
-    if (!st) st = rpc_wait_ready(*ret);
-    const struct api_job_status_result *status = st ? NULL : diagnosis_fetch(*ret, &key, &client.arena);
+    enum status st = rpc_wait_ready(c);
+    const struct api_job_status_result *status = st ? NULL : diagnosis_fetch(c, &key, &client.arena);
     if (!status || !status->active || status->available || status->update_id.p) return st;
     for (uint32_t i = 0; i < status->n_instances; i++)
         if (status->instances[i].status != API_SCHEDULE_STATUS_KILLING) return STATUS_OK;
-    return status->cron_schedule.p ? STATUS_OK : tasks_wait(*ret, &key, true, 0);
+    return status->cron_schedule.p ? STATUS_OK : tasks_wait(c, &key, true, 0);
 }
 
-static enum status start(void)
+static enum status start(struct cluster *c)
 {
-    struct rollout rollout = { .key = &key, .is_start = true };
-    enum status st = wait_for_shutdown(&rollout.cluster);
+    struct rollout rollout = { .cluster = c, .key = &key, .is_start = true };
+    enum status st = wait_for_shutdown(c);
     return st ? st : rollout_call(&rollout, API_METHOD_START_JOB, &(struct api_start_job_args){ &key.job });
 }
 
 static enum status start_each(void)
 {
-    if (!file_argument()) return start();
+    struct each_job how = { .act = start };
+    if (!file_argument()) return for_only_job(&key, how);
     struct key_list keys;
     enum status st = keys_of_file(NULL, &keys);
     if (st) return st;
     rollout_warn_of_lost_order(keys.n);
-    return for_each_key(keys, &key, (struct each_job){ .act = start });
+    return for_each_key(keys, &key, how);
 }
 
 const struct verb job_start = {
@@ -124,10 +122,9 @@ static const struct option forget_options[] = {
     OPTIONS_END,
 };
 
-static enum status forget(void)
+static enum status forget(struct cluster *c)
 {
-    struct cluster *c;
-    enum status st = wait_for_shutdown(&c);
+    enum status st = wait_for_shutdown(c);
     if (st) return st;
     st = rpc_do(c, API_METHOD_FORGET_JOB, &(struct api_forget_job_args){ &key.job }, RPC_ONCE);
     return st ? status_of_rejection(c, &key, st) : output_done(job_json(&key), "Forgot %s.", key.text);

@@ -214,20 +214,16 @@ static const struct api_application *find_application(struct cluster *c, const s
     return app && !is_selected(app, args.job) ? app : NULL;
 }
 
-static enum status run(void)
+static enum status run(struct cluster *c)
 {
-    struct cluster *c;
     struct api_job_usage_history_result *h = ARENA_NEW(&client.arena, struct api_job_usage_history_result);
-    enum status st = pattern_complete(&job_usage, &pattern);
-    if (!st) st = cluster_find(pattern.cluster, &c);
-    if (st) return st;
 
     if (args.has_until_ms && args.until_ms <= args.since_ms)
         return usage_error(&job_usage, "--until must be later than --since");
 
     args.job = ARENA_NEW(&client.arena, struct api_job_key);
     *args.job = literal_parts();
-    st = fetch(c, NULL, h);
+    enum status st = fetch(c, NULL, h);
     if (st) return st;
 
     const struct api_application *app = find_application(c, h);
@@ -263,5 +259,5 @@ const struct verb job_usage = {
         "the mean response time, and KILLS counts kills for memory. A dash is a figure that is not known. Advice "
         "follows from all 14 days, and changes nothing.",
     .options = options,
-    .run = run,
+    .run_in = run,
 };

@@ -35,13 +35,11 @@ static void print_version(const struct api_job_version *v, bool is_current)
     print_field_changes(v->changes, v->n_changes);
 }
 
-static enum status history(void)
+static enum status history(struct cluster *c)
 {
-    struct cluster *c;
     struct api_job_history_result h;
     struct api_get_job_history_args args = { &o.key.job };
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = rpc_fetch_existing(c, API_METHOD_GET_JOB_HISTORY, &args, &api_job_history_result_desc, &h);
+    enum status st = rpc_fetch_existing(c, API_METHOD_GET_JOB_HISTORY, &args, &api_job_history_result_desc, &h);
     if (st) return st;
 
     if (client.json) return print_json(&api_job_history_result_desc, &h);
@@ -72,35 +70,34 @@ static const struct option revert_options[] = {
     OPTIONS_END,
 };
 
-static enum status revert(void)
+static enum status revert(struct cluster *c)
 {
     struct api_revert_job_args args = {
         .job = &o.key.job, .has_version = o.version > 0, .version = o.version, .message = str_c(o.message)
     };
     if (client.even_if_blocked) THRIFT_SET(&args, even_if_blocked, true);
-    return rollout_call(&(struct rollout){ .key = &o.key }, API_METHOD_REVERT_JOB, &args);
+    return rollout_call(&(struct rollout){ .cluster = c, .key = &o.key }, API_METHOD_REVERT_JOB, &args);
 }
 
 /* A batch job is left out, since its revert would run an old migration again. */
 static enum status revert_each(void)
 {
-    if (!file_argument()) return revert();
+    struct each_job how = { .act = revert, .wants = job_is_lasting, .backwards = true };
 
     /* Each job has numbers of its own. */
-    if (o.version) {
-        enum status st = only_key_of_file(job_is_lasting, &o.key);
-        return st ? st : revert();
-    }
+    if (!file_argument() || o.version) return for_only_job(&o.key, how);
 
     struct key_list keys;
     enum status st = keys_of_file(job_is_lasting, &keys);
-    if (!st && keys.application)
-        return release_revert(&(struct job_key){ .cluster = keys.v->cluster, .job = *keys.application },
-                              (struct revert_options){ .message = o.message });
+    if (!st && keys.application) {
+        struct cluster *c;
+        st = cluster_find(keys.v->cluster, &c);
+        return st ? st : release_revert(c, *keys.application, (struct revert_options){ .message = o.message });
+    }
     if (!st && keys.n != 1) st = file_keep_last_changed(&keys);
     if (st) return st;
     rollout_warn_of_lost_order(keys.n);
-    return for_each_key(keys, &o.key, (struct each_job){ .act = revert, .backwards = true });
+    return for_each_key(keys, &o.key, how);
 }
 
 const struct verb job_revert = {
@@ -120,19 +117,20 @@ static const struct option scale_options[] = {
     OPTIONS_END,
 };
 
-static enum status scale(void)
+static enum status scale(struct cluster *c)
 {
-    enum status st = only_key_of_file(job_is_lasting, &o.key);
-    if (st) return st;
     struct api_scale_job_args args = { &o.key.job, true, o.instances };
-    if (client.dry_run) {
-        struct cluster *c;
-        st = cluster_find(o.key.cluster, &c);
-        return st ? st : plan_show(c, API_METHOD_SCALE_JOB, &args);
-    }
+    if (client.dry_run) return plan_show(c, API_METHOD_SCALE_JOB, &args);
 
-    struct rollout rollout = { .key = &o.key, .stops_job = o.instances == 0, .is_scaling = true, .action = "SCALE" };
+    struct rollout rollout = {
+        .cluster = c, .key = &o.key, .stops_job = o.instances == 0, .is_scaling = true, .action = "SCALE"
+    };
     return rollout_call(&rollout, API_METHOD_SCALE_JOB, &args);
+}
+
+static enum status scale_one(void)
+{
+    return for_only_job(&o.key, (struct each_job){ .act = scale, .wants = job_is_lasting });
 }
 
 const struct verb job_scale = {
@@ -140,5 +138,5 @@ const struct verb job_scale = {
     .summary = "Set the number of instances, without restarting any",
     .description = "Scaling down kills the instances with the highest numbers. Scaling a service to 0 stops it.",
     .options = scale_options,
-    .run = scale,
+    .run = scale_one,
 };

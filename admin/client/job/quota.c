@@ -19,13 +19,11 @@ static void add_row(struct table_out *t, const char *what, const struct api_reso
               size_text(sum.disk_mb), arena_strf(&client.arena, "%.10g", (double)sum.num_gpus).p, NULL);
 }
 
-static enum status run(void)
+static enum status run(struct cluster *c)
 {
-    struct cluster *c;
     struct api_response *r;
     struct api_get_quota_args args = { str_c(role.role) };
-    enum status st = cluster_find(role.cluster, &c);
-    if (!st) st = rpc_ask(c, API_METHOD_GET_QUOTA, &args, RPC_REPEAT, &client.arena, &r);
+    enum status st = rpc_ask(c, API_METHOD_GET_QUOTA, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     static const struct api_get_quota_result none;
     const struct api_get_quota_result *q = r->result->get_quota_result ? r->result->get_quota_result : &none;
@@ -46,5 +44,5 @@ const struct verb quota_get = {
     .summary = "Show the quota and resource usage of a role",
     .description = "Only production tasks on shared agents count against the quota.",
     .options = options,
-    .run = run,
+    .run_in = run,
 };

@@ -329,20 +329,17 @@ static enum status preview_revert(struct api_response *dry)
     return STATUS_OK;
 }
 
-enum status release_revert(const struct job_key *application, struct revert_options options)
+enum status release_revert(struct cluster *c, struct api_job_key key, struct revert_options options)
 {
-    struct api_job_key key = application->job;
     struct api_revert_application_args args = { .application = &key, .message = str_c(options.message) };
     if (options.number) THRIFT_SET(&args, number, options.number);
     if (options.keep_data_jobs) THRIFT_SET(&args, keep_data_jobs, true);
     if (client.full_watch) THRIFT_SET(&args, full_watch, true);
     if (client.even_if_blocked) THRIFT_SET(&args, even_if_blocked, true);
 
-    struct cluster *c;
     struct api_response *dry = NULL;
     const struct api_release_result *started;
-    enum status st = cluster_find(application->cluster, &c);
-    if (!st) st = rpc_wait_ready(c);
+    enum status st = rpc_wait_ready(c);
     if (!st) st = rpc_dry_run(c, API_METHOD_REVERT_APPLICATION, &args, &dry);
     if (st) return st;
     if (client.dry_run) return preview_revert(dry);

@@ -20,7 +20,7 @@ struct revert_options {
     bool keep_data_jobs;
 };
 /* `app revert`. It follows the options of consent.h. */
-enum status release_revert(const struct job_key *application, struct revert_options options);
+enum status release_revert(struct cluster *c, struct api_job_key key, struct revert_options options);
 
 /* NULL: none. */
 const struct api_release *release_last_failed(const struct api_application *app);
@@ -32,7 +32,7 @@ const char *addresses_text(const struct str *addresses, uint32_t n);
 const char *enum_words(const struct tenum *e, int32_t value);
 
 /* app.c. Returns STATUS_PARAMETER if there is no such application. */
-enum status application_fetch(const struct job_key *key, bool with_changes, struct cluster **ret_cluster,
+enum status application_fetch(struct cluster *c, struct api_job_key key, bool with_changes,
                               const struct api_application **ret);
 
 /* The application with this key in the list, which may be NULL; or NULL. */
@@ -40,6 +40,6 @@ const struct api_application *application_among(const struct api_applications_re
                                                 const struct api_job_key *key);
 
 /* Does what `aurora app status` does. */
-enum status app_show_status(const struct job_key *key);
+enum status app_show_status(struct cluster *c, struct api_job_key key);
 
 #endif

@@ -342,8 +342,7 @@ enum status status_of_rejection(struct cluster *c, const struct job_key *key, en
 enum status rollout_call(struct rollout *r, enum api_method method, const void *args)
 {
     struct api_response *response;
-    enum status st = cluster_find(r->key->cluster, &r->cluster);
-    if (!st) st = rpc_wait_ready(r->cluster);
+    enum status st = rpc_wait_ready(r->cluster);
     if (st) return st;
     st = rpc_ask(r->cluster, method, args, RPC_ONCE, &client.arena, &response);
     if (st) return status_of_rejection(r->cluster, r->key, st);

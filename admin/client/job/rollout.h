@@ -40,7 +40,7 @@ enum status rollout_follow(const struct rollout *r);
 /* Replaces the outcome of a rollout that had succeeded. Returns STATUS_FAILED. */
 enum status rollout_report_late_failure(const struct rollout *r, const struct api_job_status_result *status);
 
-/* Calls a method that changes the stored job, and follows the rollout. Fills in its cluster and `applied`. */
+/* Calls a method that changes the stored job, and follows the rollout. Fills in `applied`. */
 enum status rollout_call(struct rollout *r, enum api_method method, const void *args);
 /* The status for a call on a stored job that has failed with `st`: STATUS_PARAMETER if there is no such job. */
 enum status status_of_rejection(struct cluster *c, const struct job_key *key, enum status st);

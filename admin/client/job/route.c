@@ -84,16 +84,11 @@ static void print_edges(const struct api_routes_result *all)
         warn("No aurora-edge is running, so nothing serves these routes.");
 }
 
-static enum status list(void)
+static enum status list(struct cluster *c)
 {
-    struct cluster *c = NULL;
-    enum status st = pattern_complete(&route_list, &pattern);
-    if (!st) st = cluster_find(pattern.cluster, &c);
-    if (st) return st;
-
     struct api_routes_result *all = ARENA_NEW(&client.arena, struct api_routes_result);
     struct api_list_routes_args args = { .role = job_pattern_role(&pattern) };
-    st = rpc_fetch(c, API_METHOD_LIST_ROUTES, &args, &api_routes_result_desc, all);
+    enum status st = rpc_fetch(c, API_METHOD_LIST_ROUTES, &args, &api_routes_result_desc, all);
     if (st) return st;
 
     uint32_t n = 0;
@@ -124,5 +119,5 @@ const struct verb route_list = {
                    "ACCESS says whether visitors need a password now. It also names the edges, and warns of those that "
                    "are behind.",
     .options = list_options,
-    .run = list,
+    .run_in = list,
 };

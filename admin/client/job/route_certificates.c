@@ -13,13 +13,11 @@ static struct {
 
 /* ---------------- route ca ---------------- */
 
-static enum status print_ca(void)
+static enum status print_ca(struct cluster *c)
 {
-    struct cluster *c = NULL;
     struct api_get_route_ca_args args = { 0 };
     struct api_response *r;
-    enum status st = cluster_find(o.cluster, &c);
-    if (!st) st = rpc_ask(c, API_METHOD_GET_ROUTE_CA, &args, RPC_REPEAT, &client.arena, &r);
+    enum status st = rpc_ask(c, API_METHOD_GET_ROUTE_CA, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
 
     const struct api_route_ca *ca = r->result->route_ca;
@@ -44,17 +42,15 @@ const struct verb route_ca = {
     .summary = "Print the certificate of the cluster's own CA",
     .description = "That CA signs the certificates of routes if the scheduler has no -acme_email.",
     .options = ca_options,
-    .run = print_ca,
+    .run_in = print_ca,
 };
 
 /* ---------------- route renew ---------------- */
 
-static enum status renew(void)
+static enum status renew(struct cluster *c)
 {
-    struct cluster *c = NULL;
     struct api_renew_certificate_args args = { .job = &o.key.job, .host = str_c(o.host) };
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = rpc_do(c, API_METHOD_RENEW_CERTIFICATE, &args, RPC_ONCE);
+    enum status st = rpc_do(c, API_METHOD_RENEW_CERTIFICATE, &args, RPC_ONCE);
     return st ? st
               : output_done("{}", "Asked for a new certificate for %s. 'aurora route list' shows the outcome.", o.host);
 }
@@ -72,5 +68,5 @@ const struct verb route_renew = {
         "Use it after you have repaired the cause of a failure. Each use counts toward the CA's rate limits. "
         "The host keeps its certificate until it has a new one.",
     .options = renew_options,
-    .run = renew,
+    .run_in = renew,
 };

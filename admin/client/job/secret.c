@@ -64,14 +64,12 @@ static void warn_of_hashes(struct str value)
     }
 }
 
-static enum status set(void)
+static enum status set(struct cluster *c)
 {
-    struct cluster *c = NULL;
     struct api_set_secret_args args = { .role = str_c(o.secret.role), .name = str_c(o.secret.name) };
     struct api_response *r;
     enum status st = settle_environment(&secret_set);
     args.environment = str_c(o.environment);
-    if (!st) st = cluster_find(o.secret.cluster, &c);
     if (!st) st = secret_value_read(o.file, secret_text(), &args.bytes);
     if (!st && client.dry_run) return plan_show(c, API_METHOD_SET_SECRET, &args);
     if (!st) st = rpc_ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &client.arena, &r);
@@ -99,7 +97,7 @@ const struct verb secret_set = {
                    "final line ending are removed. No command shows the value again. Running tasks keep the old one "
                    "until they restart; \"aurora job restart --if-outdated 'ROLE/*'\" restarts them.",
     .options = set_options,
-    .run = set,
+    .run_in = set,
     .hint_for_unknown = "The value is no argument: type it at the prompt, or use standard input or --file.",
 };
 
@@ -171,15 +169,11 @@ static void print_deleted(const struct api_secrets_result *all)
             has_secret(all, s) ? "has had another value" : "is deleted", time_text(s->expires_ms));
 }
 
-static enum status list(void)
+static enum status list(struct cluster *c)
 {
-    struct cluster *c = NULL;
     struct api_secrets_result all = { 0 };
-    enum status st = pattern_complete(&secret_list, &o.pattern);
-    if (st) return st;
     if (strcmp(o.pattern.environment, "*") != 0) o.secret.environment = o.pattern.environment;
-    st = settle_environment(&secret_list);
-    if (!st) st = cluster_find(o.pattern.cluster, &c);
+    enum status st = settle_environment(&secret_list);
     struct api_list_secrets_args args = { .role = job_pattern_role(&o.pattern), .environment = str_c(o.environment) };
     if (!st) st = rpc_fetch(c, API_METHOD_LIST_SECRETS, &args, &api_secrets_result_desc, &all);
     if (st) return st;
@@ -213,7 +207,7 @@ const struct verb secret_list = {
     .summary = "List stored secrets, with the jobs that use them",
     .description = "It shows no values, and no files of -secrets_dir.",
     .options = list_options,
-    .run = list,
+    .run_in = list,
 };
 
 /* ---- copy ---- */
@@ -232,13 +226,9 @@ static void print_names(const struct str *names, uint32_t n)
     printf(".\n");
 }
 
-static enum status copy(void)
+static enum status copy(struct cluster *c)
 {
     if (!o.source || !o.environment) return usage_error(&secret_copy, "--from and --to are required");
-    struct cluster *c = NULL;
-    enum status st = pattern_complete(&secret_copy, &o.pattern);
-    if (!st) st = cluster_find(o.pattern.cluster, &c);
-    if (st) return st;
     if (strpbrk(o.pattern.role, "*?[")) return usage_error(&secret_copy, "name one role");
 
     struct api_copy_secrets_args args = { .role = str_c(o.pattern.role),
@@ -248,7 +238,7 @@ static enum status copy(void)
     struct api_copy_secrets_result all = { .has_copied = true, .has_kept = true };
     do {
         struct api_copy_secrets_result batch;
-        st = rpc_fetch(c, API_METHOD_COPY_SECRETS, &args, &api_copy_secrets_result_desc, &batch);
+        enum status st = rpc_fetch(c, API_METHOD_COPY_SECRETS, &args, &api_copy_secrets_result_desc, &batch);
         if (st) return st;
         append_names(&all.copied, &all.n_copied, batch.copied, batch.n_copied);
         append_names(&all.kept, &all.n_kept, batch.kept, batch.n_kept);
@@ -277,22 +267,20 @@ const struct verb secret_copy = {
     .summary = "Copy the secrets of one environment to another",
     .description = "The values do not leave the scheduler. You need the right to set secrets in both environments.",
     .options = copy_options,
-    .run = copy,
+    .run_in = copy,
 };
 
 /* ---- restore ---- */
 
-static enum status restore(void)
+static enum status restore(struct cluster *c)
 {
     enum status st = settle_environment(&secret_restore);
     if (st) return st;
 
-    struct cluster *c = NULL;
     struct api_restore_secret_args args = { .role = str_c(o.secret.role),
                                             .name = str_c(o.secret.name),
                                             .environment = str_c(o.environment) };
-    st = cluster_find(o.secret.cluster, &c);
-    if (!st) st = rpc_do(c, API_METHOD_RESTORE_SECRET, &args, RPC_ONCE);
+    st = rpc_do(c, API_METHOD_RESTORE_SECRET, &args, RPC_ONCE);
     return st ? st : output_done("{}", "Restored the secret %s. Tasks get it when they start.", secret_text());
 }
 
@@ -309,20 +297,18 @@ const struct verb secret_restore = {
         "A value can be restored for 30 days, and 'aurora secret list' shows until when. The present value is "
         "kept too: each further restore goes one value further back, and in the end returns to that one.",
     .options = restore_options,
-    .run = restore,
+    .run_in = restore,
 };
 
 /* ---- delete ---- */
 
-static enum status delete_secret(void)
+static enum status delete_secret(struct cluster *c)
 {
-    struct cluster *c = NULL;
     struct api_delete_secret_args args = {
         .role = str_c(o.secret.role), .name = str_c(o.secret.name), .has_force = true, .force = o.force
     };
     enum status st = settle_environment(&secret_delete);
     args.environment = str_c(o.environment);
-    if (!st) st = cluster_find(o.secret.cluster, &c);
     if (!st && client.dry_run) return plan_show(c, API_METHOD_DELETE_SECRET, &args);
     if (!st) st = rpc_do(c, API_METHOD_DELETE_SECRET, &args, RPC_ONCE);
     return st ? st : output_done("{}", "Deleted the secret %s.", secret_text());
@@ -342,5 +328,5 @@ const struct verb secret_delete = {
     .summary = "Delete a stored secret",
     .description = "Running tasks keep their value. New tasks that need it stay pending.",
     .options = delete_options,
-    .run = delete_secret,
+    .run_in = delete_secret,
 };

@@ -21,12 +21,11 @@ static bool is_valid_list(const char *list, figure_of *figure)
 }
 
 /* Prints a line for each part of the list, with `label` after the part and `unit` after its figure; or an object. */
-static enum status print_figures(const char *list, figure_of *figure, const char *label, const char *unit)
+static enum status print_figures(struct cluster *c, const char *list, figure_of *figure, const char *label,
+                                 const char *unit)
 {
-    struct cluster *c;
     struct tasks tasks;
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = tasks_of_job(c, &o.key, true, false, &client.arena, &tasks);
+    enum status st = tasks_of_job(c, &o.key, true, false, &client.arena, &tasks);
     if (st) return st == STATUS_TIMEOUT ? STATUS_NETWORK : st; /* as with Aurora's client, which does not ask again */
 
     struct uptimes uptimes = uptimes_of(tasks.v, tasks.n);
@@ -64,16 +63,16 @@ static const struct option up_count_options[] = {
     OPTIONS_END,
 };
 
-static enum status up_count(void)
+static enum status up_count(struct cluster *c)
 {
-    return print_figures(o.durations, percent_up_for, "", "%");
+    return print_figures(c, o.durations, percent_up_for, "", "%");
 }
 
 const struct verb sla_get_task_up_count = {
     .name = "get-task-up-count",
     .summary = "Show the percentage of a job's instances that have been up for given durations",
     .options = up_count_options,
-    .run = up_count,
+    .run_in = up_count,
 };
 
 /* ---- get-job-uptime ---- */
@@ -98,9 +97,9 @@ static const struct option uptime_options[] = {
     OPTIONS_END,
 };
 
-static enum status uptime(void)
+static enum status uptime(struct cluster *c)
 {
-    return print_figures(o.percentiles, uptime_at, " percentile", "seconds");
+    return print_figures(c, o.percentiles, uptime_at, " percentile", "seconds");
 }
 
 const struct verb sla_get_job_uptime = {
@@ -108,5 +107,5 @@ const struct verb sla_get_job_uptime = {
     .summary = "Show the uptime of a job's instances at given percentiles",
     .description = "The value for 90 is the uptime that 90 percent of the instances have reached.",
     .options = uptime_options,
-    .run = uptime,
+    .run_in = uptime,
 };

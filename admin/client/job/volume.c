@@ -125,15 +125,11 @@ static void select_listed(struct api_volumes_result *all)
     all->offsite->n_items = n;
 }
 
-static enum status list(void)
+static enum status list(struct cluster *c)
 {
-    struct cluster *c = NULL;
     struct api_volumes_result all = { 0 };
-    enum status st = pattern_complete(&volume_list, &o.pattern);
-    if (!st) st = cluster_find(o.pattern.cluster, &c);
-    if (st) return st;
     struct api_list_volumes_args args = { .role = job_pattern_role(&o.pattern) };
-    st = rpc_fetch(c, API_METHOD_LIST_VOLUMES, &args, &api_volumes_result_desc, &all);
+    enum status st = rpc_fetch(c, API_METHOD_LIST_VOLUMES, &args, &api_volumes_result_desc, &all);
     if (st) return st;
 
     select_listed(&all);
@@ -164,7 +160,7 @@ const struct verb volume_list = {
     .description = "It includes those of jobs that were stopped, scaled down or forgotten. The age of each off-site "
                    "backup follows on standard error.",
     .options = list_options,
-    .run = list,
+    .run_in = list,
 };
 
 /* ---- delete ---- */
@@ -224,19 +220,17 @@ static enum status confirm_deletion(struct cluster *c, const struct api_volumes_
     return STATUS_OK;
 }
 
-static enum status delete_of_directory(void)
+static enum status delete_of_directory(struct cluster *c)
 {
     if (o.all || o.key.has_instances) return usage_error(&volume_delete, "--shared excludes instances and --all");
 
     /* An unset variable after --id must not select the directory itself. */
     if (o.id && !*o.id) return usage_error(&volume_delete, "--id must not be empty");
 
-    struct cluster *c = NULL;
     struct api_delete_volume_args args = { .job = &o.key.job, .volume_id = str_c(o.id ? o.id : "") };
     if (o.with_data && !o.id) args.volume_id = STR("current");
     THRIFT_SET(&args, shared, true);
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = rpc_try(c, API_METHOD_DELETE_VOLUME, &args);
+    enum status st = rpc_try(c, API_METHOD_DELETE_VOLUME, &args);
     if (st) return st;
 
     const char *what = arena_strf(&client.arena, "the %s of %s", o.id ? "spare" : "files", o.key.text).p;
@@ -252,19 +246,16 @@ static enum status delete_of_directory(void)
                               what);
 }
 
-static enum status delete_volumes(void)
+static enum status delete_volumes(struct cluster *c)
 {
-    if (o.shared) return delete_of_directory();
+    if (o.shared) return delete_of_directory(c);
     if (o.with_data) return usage_error(&volume_delete, "--with-data needs --shared");
     if (o.all == (o.key.has_instances || o.id))
         return usage_error(&volume_delete, "name the instances (JOB/0-2) or a volume (--id), or else give --all");
 
-    struct cluster *c = NULL;
     struct api_volumes_result chosen = { 0 };
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st)
-        st = rpc_fetch(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ .job = &o.key.job },
-                       &api_volumes_result_desc, &chosen);
+    enum status st = rpc_fetch(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ .job = &o.key.job },
+                               &api_volumes_result_desc, &chosen);
     if (!st) st = select_volumes(c, &chosen);
     if (!st) st = confirm_deletion(c, &chosen);
 
@@ -305,5 +296,5 @@ const struct verb volume_delete = {
         "starts later, gets a spare if it has one, or else an empty volume on any agent. The volume of an agent "
         "that is down is destroyed if the agent returns.",
     .options = delete_options,
-    .run = delete_volumes,
+    .run_in = delete_volumes,
 };

@@ -31,6 +31,7 @@ enum status {
 /* The exit statuses of a plugin for Nagios and its kin. */
 enum monitor_status { MONITOR_OK, MONITOR_WARNING, MONITOR_CRITICAL, MONITOR_UNKNOWN };
 
+struct cluster;
 struct option;
 
 struct verb {
@@ -39,6 +40,8 @@ struct verb {
     const char *description; /* more for --help and the man page; NULL: none */
     const struct option *options;
     enum status (*run)(void);
+    /* In place of `run`: it gets the cluster that its first argument names (verb_cluster() of keys.h). */
+    enum status (*run_in)(struct cluster *c);
     const char *hint_for_unknown; /* printed in place of an unknown argument, which may be a secret; NULL: none */
     bool is_monitor;              /* its statuses are those of enum monitor_status, also in aurora_admin */
 };

@@ -8,6 +8,7 @@
 #include "core/launch/task_secrets.h"
 #include "core/thrift/job_key.h"
 
+#include <assert.h>
 #include <fnmatch.h>
 #include <stdlib.h>
 
@@ -191,6 +192,23 @@ bool parse_secret_path(const char *text, void *to, struct buf *why)
         .cluster = p.v[0], .role = p.v[1], .environment = p.n == 4 ? p.v[2] : NULL, .name = p.v[p.n - 1]
     };
     return true;
+}
+
+enum status pattern_complete(const struct verb *v, struct job_pattern *p)
+{
+    if (p->cluster) return STATUS_OK;
+    if (!cluster_has_default()) return usage_error(v, "too few arguments");
+    *p = (struct job_pattern){ DEFAULT_CLUSTER, "*", "*", "*", false };
+    return STATUS_OK;
+}
+
+enum status verb_cluster(const struct verb *v, struct cluster **ret)
+{
+    const struct option *first = options_argument(v->options, 0);
+    assert(first && str_has_prefix(str_c(first->name), "CLUSTER"));
+    const char *const *name = first->to;
+    enum status st = *name ? STATUS_OK : pattern_complete(v, first->to);
+    return st ? st : cluster_find(*name, ret);
 }
 
 bool job_pattern_fits(const struct job_pattern *p, const struct api_job_key *job)

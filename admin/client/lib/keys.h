@@ -50,6 +50,12 @@ bool parse_job_pattern(const char *text, void *to, struct buf *why);   /* struct
 bool parse_role_key(const char *text, void *to, struct buf *why);      /* struct role_key */
 bool parse_secret_path(const char *text, void *to, struct buf *why);   /* struct secret_path */
 
+/* Fills in a pattern that was not given: all jobs of the default cluster. STATUS_USAGE if there is none. */
+enum status pattern_complete(const struct verb *v, struct job_pattern *p);
+/* Finds the cluster of the verb's first argument, which is a cluster's name or one of the structs above: each begins
+ * with that name. Only a pattern may be unset, and is then completed. */
+enum status verb_cluster(const struct verb *v, struct cluster **ret);
+
 /* parse_instances_key() without the reason for a failure. */
 bool is_instances_key(const char *text, struct job_key *ret);
 /* These build a new list of instances, in ascending order. A repeated one is dropped. */

@@ -183,14 +183,6 @@ void print_instances_plan(const char *verb, const struct job_key *k)
 
 /* ---- patterns ---- */
 
-enum status pattern_complete(const struct verb *v, struct job_pattern *p)
-{
-    if (p->cluster) return STATUS_OK;
-    if (!cluster_has_default()) return usage_error(v, "too few arguments");
-    *p = (struct job_pattern){ DEFAULT_CLUSTER, "*", "*", "*", false };
-    return STATUS_OK;
-}
-
 static int by_key(const void *a, const void *b)
 {
     const struct found_job *x = a, *y = b;

@@ -44,8 +44,6 @@ struct job_key tasks_instances(const struct job_key *key, const struct tasks *l)
 enum status check_instances(const struct job_key *key, const struct tasks *active);
 /* What --dry-run says: "Would kill instances 0-2 of devcluster/www/prod/hello." */
 void print_instances_plan(const char *verb, const struct job_key *instances);
-/* Fills in a pattern that was not given: all jobs of the default cluster. STATUS_USAGE if there is none. */
-enum status pattern_complete(const struct verb *v, struct job_pattern *p);
 /* All jobs that fit the pattern, cluster by cluster, sorted. Asks nothing if the pattern names a single job. */
 struct found_job {
     struct cluster *cluster;

@@ -33,20 +33,6 @@ enum status admin_cluster(struct cluster **ret)
     return cluster_find(admin.cluster ? admin.cluster : DEFAULT_CLUSTER, ret);
 }
 
-enum status admin_ask(enum api_method method, const void *args, enum rpc_repeat repeat, struct api_response **ret)
-{
-    struct cluster *c;
-    enum status st = admin_cluster(&c);
-    return st ? st : rpc_ask(c, method, args, repeat, &client.arena, ret);
-}
-
-enum status admin_fetch(enum api_method method, const void *args, const struct tdesc *type, void *ret)
-{
-    struct api_response *r;
-    enum status st = admin_ask(method, args, RPC_REPEAT, &r);
-    return st ? st : rpc_result(r, type, ret);
-}
-
 /* ---- hosts ---- */
 
 /* Sorts them, and removes duplicates. */

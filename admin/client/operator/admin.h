@@ -13,13 +13,8 @@ struct admin_options {
 extern struct admin_options admin;
 extern const struct option admin_options[];
 
-/* Finds the cluster. */
+/* Finds the cluster. main() calls it for a command with `run_in`. */
 enum status admin_cluster(struct cluster **ret);
-/* Finds the cluster, and asks its scheduler as rpc_ask() does. */
-enum status admin_ask(enum api_method method, const void *args, enum rpc_repeat repeat, struct api_response **ret);
-
-/* The same for rpc_fetch(). */
-enum status admin_fetch(enum api_method method, const void *args, const struct tdesc *type, void *ret);
 
 /* ---- hosts ---- */
 

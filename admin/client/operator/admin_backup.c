@@ -14,10 +14,10 @@
 static const char *backup, *task_ids;
 static bool dry_run;
 
-static enum status simple(enum api_method method, const void *args, const char *done)
+static enum status simple(struct cluster *c, enum api_method method, const void *args, const char *done)
 {
     struct api_response *r;
-    enum status st = admin_ask(method, args, RPC_ONCE, &r);
+    enum status st = rpc_ask(c, method, args, RPC_ONCE, &client.arena, &r);
     if (!st) printf("%s\n", client.json ? "{}" : done);
     if (!st) rpc_say_messages(r);
     return st;
@@ -25,29 +25,21 @@ static enum status simple(enum api_method method, const void *args, const char *
 
 /* ---- backups ---- */
 
-static enum status ask_backups(struct api_list_backups_result *ret)
+static enum status ask_backups(struct cluster *c, struct api_list_backups_result *ret)
 {
     struct api_list_backups_args args = { 0 };
     struct api_response *r;
-    enum status st = admin_ask(API_METHOD_LIST_BACKUPS, &args, RPC_REPEAT, &r);
+    enum status st = rpc_ask(c, API_METHOD_LIST_BACKUPS, &args, RPC_REPEAT, &client.arena, &r);
     *ret = (struct api_list_backups_result){ 0 };
     if (!st && r->result->list_backups_result) *ret = *r->result->list_backups_result;
     return st;
 }
 
-/* For the methods that name the file that they have written. */
-static enum status ask_v1(enum api_method method, const void *args, struct api_response **ret)
-{
-    struct cluster *c;
-    enum status st = admin_cluster(&c);
-    return st ? st : rpc_ask_v1(c, method, args, ret);
-}
-
 /* Java Aurora responds with OK even if it has written nothing. */
-static enum status guess_newest(struct str *ret)
+static enum status guess_newest(struct cluster *c, struct str *ret)
 {
     struct api_list_backups_result all;
-    enum status st = ask_backups(&all);
+    enum status st = ask_backups(c, &all);
     if (st) return st;
     *ret = (struct str){ 0 };
     for (uint32_t i = 0; i < all.n_backups; i++) {
@@ -59,18 +51,18 @@ static enum status guess_newest(struct str *ret)
     return STATUS_OK;
 }
 
-static enum status backup_now(void)
+static enum status backup_now(struct cluster *c)
 {
     struct api_perform_backup_args args = { 0 };
     struct api_response *r;
-    enum status st = ask_v1(API_METHOD_PERFORM_BACKUP, &args, &r);
+    enum status st = rpc_ask_v1(c, API_METHOD_PERFORM_BACKUP, &args, &r);
     if (st) return st;
 
     struct str newest = { 0 };
     if (r->result->written_backup)
         newest = r->result->written_backup->backup_id;
     else
-        st = guess_newest(&newest);
+        st = guess_newest(c, &newest);
     if (!st) printf(client.json ? "{\"newest\":\"%s\"}\n" : "The newest backup is %s.\n", one_line(newest));
     rpc_say_messages(r);
     return st;
@@ -80,13 +72,13 @@ const struct verb admin_backup_now = {
     .name = "scheduler_backup_now",
     .summary = "Write a backup of the scheduler's state",
     .options = admin_options,
-    .run = backup_now,
+    .run_in = backup_now,
 };
 
-static enum status list_backups(void)
+static enum status list_backups(struct cluster *c)
 {
     struct api_list_backups_result all;
-    enum status st = ask_backups(&all);
+    enum status st = ask_backups(c, &all);
     if (st) return st;
     if (client.json) return print_json(&api_list_backups_result_desc, &all);
     printf("%u available backups:\n", all.n_backups);
@@ -98,20 +90,20 @@ const struct verb admin_list_backups = {
     .name = "scheduler_list_backups",
     .summary = "List the backups on the scheduler's disk",
     .options = admin_options,
-    .run = list_backups,
+    .run_in = list_backups,
 };
 
-static enum status snapshot(void)
+static enum status snapshot(struct cluster *c)
 {
     struct api_snapshot_args args = { 0 };
-    return simple(API_METHOD_SNAPSHOT, &args, "The snapshot has been written.");
+    return simple(c, API_METHOD_SNAPSHOT, &args, "The snapshot has been written.");
 }
 
 const struct verb admin_snapshot = {
     .name = "scheduler_snapshot",
     .summary = "Write a snapshot to the replicated log",
     .options = admin_options,
-    .run = snapshot,
+    .run_in = snapshot,
 };
 
 /* ---- recovery ---- */
@@ -122,10 +114,10 @@ static const struct option stage_options[] = {
     OPTIONS_END,
 };
 
-static enum status stage(void)
+static enum status stage(struct cluster *c)
 {
     struct api_stage_recovery_args args = { str_c(backup) };
-    enum status st = simple(API_METHOD_STAGE_RECOVERY, &args,
+    enum status st = simple(c, API_METHOD_STAGE_RECOVERY, &args,
                             "The backup is loaded. scheduler_print_recovery_tasks shows its tasks, "
                             "scheduler_commit_recovery replaces the scheduler's state with it.");
     if (st == STATUS_REFUSED)
@@ -137,7 +129,7 @@ const struct verb admin_stage_recovery = {
     .name = "scheduler_stage_recovery",
     .summary = "Load a backup for inspection, without restoring it",
     .options = stage_options,
-    .run = stage,
+    .run_in = stage,
 };
 
 static void print_table(const struct api_query_recovery_result *tasks)
@@ -155,21 +147,21 @@ static void print_table(const struct api_query_recovery_result *tasks)
 }
 
 /* The active tasks of the loaded backup. */
-static enum status ask_loaded(struct api_query_recovery_result *ret)
+static enum status ask_loaded(struct cluster *c, struct api_query_recovery_result *ret)
 {
     struct api_task_query q = tasks_in_states(~TASKS_TERMINAL);
     struct api_query_recovery_args args = { &q };
     struct api_response *r;
-    enum status st = admin_ask(API_METHOD_QUERY_RECOVERY, &args, RPC_REPEAT, &r);
+    enum status st = rpc_ask(c, API_METHOD_QUERY_RECOVERY, &args, RPC_REPEAT, &client.arena, &r);
     *ret = (struct api_query_recovery_result){ 0 };
     if (!st && r->result->query_recovery_result) *ret = *r->result->query_recovery_result;
     return st;
 }
 
-static enum status print_tasks(void)
+static enum status print_tasks(struct cluster *c)
 {
     struct api_query_recovery_result all;
-    enum status st = ask_loaded(&all);
+    enum status st = ask_loaded(c, &all);
     if (st) return st;
     if (client.json)
         print_json(&api_query_recovery_result_desc, &all);
@@ -184,7 +176,7 @@ const struct verb admin_print_recovery_tasks = {
     .name = "scheduler_print_recovery_tasks",
     .summary = "List the active tasks of the loaded backup",
     .options = admin_options,
-    .run = print_tasks,
+    .run_in = print_tasks,
 };
 
 static const struct option delete_options[] = {
@@ -193,21 +185,22 @@ static const struct option delete_options[] = {
     OPTIONS_END,
 };
 
-static enum status delete_tasks(void)
+static enum status delete_tasks(struct cluster *c)
 {
     struct hosts ids; /* a list in the same form */
     enum status st = hosts_read(task_ids, NULL, &ids);
     struct api_task_query q = { .has_task_ids = true, .n_task_ids = ids.n, .task_ids = ids.v };
     struct api_delete_recovery_tasks_args args = { &q };
     return st ? st
-              : simple(API_METHOD_DELETE_RECOVERY_TASKS, &args, "The tasks have been removed from the loaded backup.");
+              : simple(c, API_METHOD_DELETE_RECOVERY_TASKS, &args,
+                       "The tasks have been removed from the loaded backup.");
 }
 
 const struct verb admin_delete_recovery_tasks = {
     .name = "scheduler_delete_recovery_tasks",
     .summary = "Remove tasks from the loaded backup",
     .options = delete_options,
-    .run = delete_tasks,
+    .run_in = delete_tasks,
 };
 
 /* ---- what a recovery would do, by comparing the loaded backup with the present state ---- */
@@ -251,13 +244,11 @@ static struct api_query_recovery_result with_other_status(const struct api_query
     return found;
 }
 
-static enum status ask_present(struct api_query_recovery_result *ret)
+static enum status ask_present(struct cluster *c, struct api_query_recovery_result *ret)
 {
     struct api_task_query q = tasks_in_states(~TASKS_TERMINAL);
-    struct cluster *c;
     struct tasks present = { 0 };
-    enum status st = admin_cluster(&c);
-    if (!st) st = tasks_query(c, &q, &client.arena, &present);
+    enum status st = tasks_query(c, &q, &client.arena, &present);
     *ret = (struct api_query_recovery_result){ .n_tasks = present.n, .tasks = present.v };
     return st;
 }
@@ -296,14 +287,14 @@ static void add_changed(struct buf *out, const struct api_query_recovery_result 
     json_end_object(out);
 }
 
-static enum status preview(void)
+static enum status preview(struct cluster *c)
 {
     struct api_query_recovery_result loaded, present;
     struct api_compare_recovery_args args = { 0 };
     struct api_response *r;
-    enum status st = ask_loaded(&loaded);
-    if (!st) st = ask_present(&present);
-    if (!st) st = admin_ask(API_METHOD_COMPARE_RECOVERY, &args, RPC_IF_KNOWN, &r);
+    enum status st = ask_loaded(c, &loaded);
+    if (!st) st = ask_present(c, &present);
+    if (!st) st = rpc_ask(c, API_METHOD_COMPARE_RECOVERY, &args, RPC_IF_KNOWN, &client.arena, &r);
     if (st) return st;
     const struct api_recovery_plan *plan = r->result->recovery_plan;
     if (!plan)
@@ -336,12 +327,12 @@ static void print_way_back(const struct api_written_backup *copy)
     printf("  aurora_admin scheduler_commit_recovery%s\n", cluster);
 }
 
-static enum status commit(void)
+static enum status commit(struct cluster *c)
 {
-    if (dry_run) return preview();
+    if (dry_run) return preview(c);
     struct api_commit_recovery_args args = { 0 };
     struct api_response *r;
-    enum status st = ask_v1(API_METHOD_COMMIT_RECOVERY, &args, &r);
+    enum status st = rpc_ask_v1(c, API_METHOD_COMMIT_RECOVERY, &args, &r);
     if (st) return st;
 
     const struct api_written_backup *copy = r->result->written_backup;
@@ -359,18 +350,18 @@ const struct verb admin_commit_recovery = {
         "The replaced state is first saved in -backup_dir, and stays until you delete it. "
         "The leader exits, and the next leader starts from the restored state.",
     .options = commit_options,
-    .run = commit,
+    .run_in = commit,
 };
 
-static enum status unload(void)
+static enum status unload(struct cluster *c)
 {
     struct api_unload_recovery_args args = { 0 };
-    return simple(API_METHOD_UNLOAD_RECOVERY, &args, "No backup is loaded.");
+    return simple(c, API_METHOD_UNLOAD_RECOVERY, &args, "No backup is loaded.");
 }
 
 const struct verb admin_unload_recovery = {
     .name = "scheduler_unload_recovery",
     .summary = "Unload the loaded backup",
     .options = admin_options,
-    .run = unload,
+    .run_in = unload,
 };

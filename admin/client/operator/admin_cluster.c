@@ -43,11 +43,8 @@ static void add_setting(struct buf *out, const char *name, const char *value)
     json_write_string(out, str_c(value), JSON_PLAIN);
 }
 
-static enum status print_config(void)
+static enum status print_config(struct cluster *c)
 {
-    struct cluster *c;
-    enum status st = admin_cluster(&c);
-    if (st) return st;
     struct buf out = { 0 };
     if (!as_shell) buf_addc(&out, '{');
     add_setting(&out, "name", c->name);
@@ -68,17 +65,14 @@ const struct verb admin_get_cluster_config = {
     .name = "get_cluster_config",
     .summary = "Print a cluster's entry in clusters.json",
     .options = config_options,
-    .run = print_config,
+    .run_in = print_config,
 };
 
 /* ---- get_scheduler ---- */
 
-static enum status print_scheduler(void)
+static enum status print_scheduler(struct cluster *c)
 {
-    struct cluster *c;
     struct buf why = { 0 };
-    enum status st = admin_cluster(&c);
-    if (st) return st;
     const char *url = cluster_url(c, &why);
     if (!url) return fail(STATUS_CRASH, "%s", buf_take(&why, &client.arena).p);
     printf(client.json ? "{\"url\":\"%s\"}\n" : "Found leading scheduler at: %s\n", url);
@@ -89,7 +83,7 @@ const struct verb admin_get_scheduler = {
     .name = "get_scheduler",
     .summary = "Print the address of the leading scheduler",
     .options = admin_options,
-    .run = print_scheduler,
+    .run_in = print_scheduler,
 };
 
 /* ---- reconcile_tasks ---- */
@@ -114,15 +108,14 @@ static const struct option reconcile_options[] = {
     OPTIONS_END,
 };
 
-static enum status reconcile(void)
+static enum status reconcile(struct cluster *c)
 {
     struct api_explicit_reconciliation_settings settings = { o.has_batch_size, o.batch_size };
     struct api_trigger_explicit_task_reconciliation_args explicit = { &settings };
     struct api_trigger_implicit_task_reconciliation_args implicit = { 0 };
-    struct api_response *r;
     bool all = strcmp(o.type, "implicit") == 0;
-    enum status st = all ? admin_ask(API_METHOD_TRIGGER_IMPLICIT_TASK_RECONCILIATION, &implicit, RPC_ONCE, &r)
-                         : admin_ask(API_METHOD_TRIGGER_EXPLICIT_TASK_RECONCILIATION, &explicit, RPC_ONCE, &r);
+    enum status st = all ? rpc_do(c, API_METHOD_TRIGGER_IMPLICIT_TASK_RECONCILIATION, &implicit, RPC_ONCE)
+                         : rpc_do(c, API_METHOD_TRIGGER_EXPLICIT_TASK_RECONCILIATION, &explicit, RPC_ONCE);
     return st ? st : output_done("{}", "Reconciliation has started.");
 }
 
@@ -130,5 +123,5 @@ const struct verb admin_reconcile_tasks = {
     .name = "reconcile_tasks",
     .summary = "Reconcile the scheduler's tasks with Mesos",
     .options = reconcile_options,
-    .run = reconcile,
+    .run_in = reconcile,
 };

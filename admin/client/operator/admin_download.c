@@ -169,11 +169,8 @@ static enum status download_to_stdout(struct cluster *c)
     return st;
 }
 
-static enum status download(void)
+static enum status download(struct cluster *c)
 {
-    struct cluster *c;
-    enum status st = admin_cluster(&c);
-    if (st) return st;
     if (strcmp(destination, "-") == 0) return download_to_stdout(c);
 
     /* The rename would replace a device, a pipe or a link such as /dev/stdout, and not write to it. */
@@ -190,7 +187,7 @@ static enum status download(void)
 
     struct download d = { 0 };
     const char *path = destination;
-    st = fetch(&d, c, dup(draft.fd));
+    enum status st = fetch(&d, c, dup(draft.fd));
     if (!st && is_directory) path = arena_strf(&client.arena, "%s/%s", directory, d.name.p).p;
     if (!st) st = keep_newer(&d, path);
     if (st) {
@@ -210,5 +207,5 @@ const struct verb admin_download_backup = {
     .description = "The file appears only when it is complete and its checksum is correct. Only its owner may read it. "
                    "It needs the permission thrift.AuroraAdmin:downloadBackup.",
     .options = options,
-    .run = download,
+    .run_in = download,
 };

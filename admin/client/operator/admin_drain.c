@@ -158,14 +158,12 @@ static void say_what_next(void)
             "allow it, 'aurora_admin host_activate' ends their maintenance.");
 }
 
-static enum status run(void)
+static enum status run(struct cluster *c)
 {
     struct hosts hosts;
-    struct cluster *c;
     struct host_statuses known;
     enum status st = hosts_given(&hosts);
     if (!st) st = check_options();
-    if (!st) st = admin_cluster(&c);
     if (!st) st = maintenance_change(c, API_METHOD_START_MAINTENANCE, &hosts, &known);
     if (st) return st;
     maintenance_warn_unknown(&hosts, &known);
@@ -190,5 +188,5 @@ const struct verb admin_host_drain = {
                    "violating an SLA are skipped and printed; the exit status is still 0. After the maintenance, "
                    "reactivate the hosts with host_activate.",
     .options = options,
-    .run = run,
+    .run_in = run,
 };

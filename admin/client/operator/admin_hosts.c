@@ -149,13 +149,11 @@ static void print_statuses(const struct host_statuses *l)
     if (out.len) print_buf(&out);
 }
 
-static enum status change(enum api_method method)
+static enum status change(struct cluster *c, enum api_method method)
 {
     struct hosts hosts;
-    struct cluster *c;
     struct host_statuses statuses;
     enum status st = hosts_given(&hosts);
-    if (!st) st = admin_cluster(&c);
     if (!st) st = maintenance_change(c, method, &hosts, &statuses);
     if (st) return st;
     maintenance_warn_unknown(&hosts, &statuses);
@@ -164,14 +162,14 @@ static enum status change(enum api_method method)
     return STATUS_OK;
 }
 
-static enum status activate(void)
+static enum status activate(struct cluster *c)
 {
-    return change(API_METHOD_END_MAINTENANCE);
+    return change(c, API_METHOD_END_MAINTENANCE);
 }
 
-static enum status deactivate(void)
+static enum status deactivate(struct cluster *c)
 {
-    return change(API_METHOD_START_MAINTENANCE);
+    return change(c, API_METHOD_START_MAINTENANCE);
 }
 
 /* ---- host_status ---- */
@@ -221,12 +219,10 @@ static void explain_drains(struct cluster *c, const struct node *modes)
 }
 
 /* All hosts in maintenance. */
-static enum status show_all(void)
+static enum status show_all(struct cluster *c)
 {
-    struct cluster *c;
     struct rpc_page page;
-    enum status st = admin_cluster(&c);
-    if (!st) st = rpc_get_page(c, "/maintenance", &client.arena, &page);
+    enum status st = rpc_get_page(c, "/maintenance", &client.arena, &page);
     if (st) return st;
     if (page.status != 200 || !page.root) return fail(STATUS_CRASH, "%s has no /maintenance endpoint.", c->url);
 
@@ -235,17 +231,17 @@ static enum status show_all(void)
     return STATUS_OK;
 }
 
-static enum status show(void)
+static enum status show(struct cluster *c)
 {
     bool all = !host_options.list && !host_options.file;
-    return all ? show_all() : change(API_METHOD_MAINTENANCE_STATUS);
+    return all ? show_all(c) : change(c, API_METHOD_MAINTENANCE_STATUS);
 }
 
 const struct verb admin_host_activate = {
     .name = "host_activate",
     .summary = "End the maintenance of hosts",
     .options = options,
-    .run = activate,
+    .run_in = activate,
 };
 
 const struct verb admin_host_deactivate = {
@@ -254,7 +250,7 @@ const struct verb admin_host_deactivate = {
     .description = "New tasks prefer other hosts. To move running tasks, use host_drain. Deactivate all hosts before "
                    "you drain the first, so that tasks do not move to a host that is drained next.",
     .options = options,
-    .run = deactivate,
+    .run_in = deactivate,
 };
 
 const struct verb admin_host_status = {
@@ -262,7 +258,7 @@ const struct verb admin_host_status = {
     .summary = "Show whether hosts are in maintenance",
     .description = "Without a list of hosts, shows all hosts in maintenance and their remaining tasks.",
     .options = options,
-    .run = show,
+    .run_in = show,
 };
 
 /* ---- sla_host_drain ---- */
@@ -284,13 +280,11 @@ static const struct option sla_options[] = {
     OPTIONS_END,
 };
 
-static enum status sla_drain(void)
+static enum status sla_drain(struct cluster *c)
 {
     struct hosts hosts;
-    struct cluster *c;
     struct host_statuses statuses;
     enum status st = hosts_given(&hosts);
-    if (!st) st = admin_cluster(&c);
     client.even_if_blocked = true; /* as in Aurora */
     if (!st) st = maintenance_sla_drain(c, &hosts, (struct sla){ s.percentage, s.seconds }, s.timeout_secs, &statuses);
     if (st) return st;
@@ -306,5 +300,5 @@ const struct verb admin_sla_host_drain = {
         "Returns immediately. The scheduler moves the tasks as soon as that does not violate the SLA policies of "
         "their jobs; a service without one moves one instance at a time. host_status shows when a host is DRAINED.",
     .options = sla_options,
-    .run = sla_drain,
+    .run_in = sla_drain,
 };

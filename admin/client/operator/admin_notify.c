@@ -5,11 +5,11 @@
 
 #include <stdio.h>
 
-static enum status send_test(void)
+static enum status send_test(struct cluster *c)
 {
     struct api_test_notifications_args args = { 0 };
     struct api_notification_tests tests;
-    enum status st = admin_fetch(API_METHOD_TEST_NOTIFICATIONS, &args, &api_notification_tests_desc, &tests);
+    enum status st = rpc_fetch(c, API_METHOD_TEST_NOTIFICATIONS, &args, &api_notification_tests_desc, &tests);
     if (st) return st;
 
     uint32_t n_failed = 0;
@@ -31,5 +31,5 @@ const struct verb notify_test = {
     .description = "The leading scheduler sends it, once. Receivers are numbered as in the file. It fails unless all "
                    "of them accept the message.",
     .options = admin_options,
-    .run = send_test,
+    .run_in = send_test,
 };

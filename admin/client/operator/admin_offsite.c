@@ -3,11 +3,9 @@
 #include "admin/client/operator/admin.h"
 #include "admin/client/verbs.h"
 
-static enum status back_up_all(void)
+static enum status back_up_all(struct cluster *c)
 {
-    struct cluster *c;
-    enum status st = admin_cluster(&c);
-    if (!st) st = rpc_do(c, API_METHOD_BACKUP_OFFSITE, &(struct api_backup_offsite_args){ 0 }, RPC_REPEAT);
+    enum status st = rpc_do(c, API_METHOD_BACKUP_OFFSITE, &(struct api_backup_offsite_args){ 0 }, RPC_REPEAT);
     return st ? st : backups_await_all(c);
 }
 
@@ -17,5 +15,5 @@ const struct verb admin_offsite_backup_now = {
     .description = "Instances with `while: stopped` are stopped for their copies, one at a time. The state goes last. "
                    "The command fails if any copy does.",
     .options = admin_options,
-    .run = back_up_all,
+    .run_in = back_up_all,
 };

@@ -193,7 +193,7 @@ static const struct option prune_options[] = {
     OPTIONS_END,
 };
 
-static enum status prune(void)
+static enum status prune(struct cluster *c)
 {
     struct api_task_query t = tasks_in_states(p.statuses);
     t.has_statuses = p.statuses != 0;
@@ -201,8 +201,7 @@ static enum status prune(void)
     t.environment = str_c(p.environment);
     if (p.limit > 0) THRIFT_SET(&t, limit, p.limit);
     struct api_prune_tasks_args args = { &t };
-    struct api_response *r;
-    enum status st = admin_ask(API_METHOD_PRUNE_TASKS, &args, RPC_ONCE, &r);
+    enum status st = rpc_do(c, API_METHOD_PRUNE_TASKS, &args, RPC_ONCE);
     return st ? st : output_done("{}", "Tasks pruned.");
 }
 
@@ -210,5 +209,5 @@ const struct verb admin_prune_tasks = {
     .name = "prune_tasks",
     .summary = "Delete terminal tasks from the history",
     .options = prune_options,
-    .run = prune,
+    .run_in = prune,
 };

@@ -37,15 +37,14 @@ static const struct option options[] = {
     OPTIONS_END,
 };
 
-static enum status store(void)
+static enum status store(struct cluster *c)
 {
     struct api_resource resources[] = { { .has_num_cpus = true, .num_cpus = o.cpus },
                                         { .has_ram_mb = true, .ram_mb = o.ram_mb },
                                         { .has_disk_mb = true, .disk_mb = o.disk_mb } };
     struct api_resource_aggregate quota = { .has_resources = true, .n_resources = 3, .resources = resources };
     struct api_set_quota_args args = { str_c(o.role), &quota };
-    struct api_response *r;
-    enum status st = admin_ask(API_METHOD_SET_QUOTA, &args, RPC_ONCE, &r);
+    enum status st = rpc_do(c, API_METHOD_SET_QUOTA, &args, RPC_ONCE);
     if (st) return st;
     return output_result(&api_resource_aggregate_desc, &quota, "The quota of %s is now %.10g CPU, %s RAM and %s disk.",
                          o.role, o.cpus, size_text(o.ram_mb), size_text(o.disk_mb));
@@ -56,26 +55,26 @@ const struct verb admin_set_quota = {
     .summary = "Set the quota of a role",
     .description = "The quota limits the resources of the role's production tasks on shared agents.",
     .options = options,
-    .run = store,
+    .run_in = store,
 };
 
-static enum status increase(void)
+static enum status increase(struct cluster *c)
 {
     struct api_get_quota_args args = { str_c(o.role) };
     struct api_response *r;
-    enum status st = admin_ask(API_METHOD_GET_QUOTA, &args, RPC_REPEAT, &r);
+    enum status st = rpc_ask(c, API_METHOD_GET_QUOTA, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     const struct api_get_quota_result *found = r->result->get_quota_result;
     struct api_resource old = resources_sum(found ? found->quota : NULL);
     o.cpus += old.num_cpus;
     o.ram_mb += old.ram_mb;
     o.disk_mb += old.disk_mb;
-    return store();
+    return store(c);
 }
 
 const struct verb admin_increase_quota = {
     .name = "increase_quota",
     .summary = "Increase the quota of a role",
     .options = options,
-    .run = increase,
+    .run_in = increase,
 };

@@ -64,13 +64,11 @@ static const struct option probe_options[] = {
     OPTIONS_END,
 };
 
-static enum status probe(void)
+static enum status probe(struct cluster *c)
 {
     struct hosts hosts;
-    struct cluster *c;
     struct sla_effects effects;
     enum status st = hosts_given(&hosts);
-    if (!st) st = admin_cluster(&c);
     if (!st) st = sla_probe(c, &hosts, o.min_instances, o.one_group, sla_of, &effects);
     if (st) return st;
     if (!effects.n) say("No production job with at least %d instances runs on these hosts.", o.min_instances);
@@ -87,7 +85,7 @@ const struct verb admin_sla_probe_hosts = {
     .description = "Prints a line for each host and job: the percentage of the job's instances that would be up, "
                    "whether that is enough, and in how many seconds it would be.",
     .options = probe_options,
-    .run = probe,
+    .run_in = probe,
 };
 
 /* ---- sla_list_safe_domain ---- */
@@ -155,15 +153,13 @@ static void add_safe(struct buf *out, const struct sla_effect *v, uint32_t n, co
     }
 }
 
-static enum status list_safe(void)
+static enum status list_safe(struct cluster *c)
 {
     struct hosts include, exclude;
-    struct cluster *c;
     struct sla_effects effects;
     enum status st = hosts_read(o.include, o.include_file, &include);
     if (!st) st = hosts_read(o.exclude, o.exclude_file, &exclude);
     if (!st && o.override_file) st = read_exceptions(o.override_file);
-    if (!st) st = admin_cluster(&c);
     if (!st) st = sla_probe(c, &include, o.min_instances, o.one_group, sla_of, &effects);
     if (st) return st;
     struct buf out = { 0 };
@@ -183,5 +179,5 @@ const struct verb admin_sla_list_safe_domain = {
     .summary = "List hosts that can go down without violating the SLAs of production jobs",
     .description = "Lists only hosts where such jobs run.",
     .options = safe_options,
-    .run = list_safe,
+    .run_in = list_safe,
 };

@@ -3,13 +3,13 @@
 #include "admin/client/operator/admin.h"
 #include "admin/client/verbs.h"
 
-static enum status reencrypt(void)
+static enum status reencrypt(struct cluster *c)
 {
     struct api_reencrypt_secrets_args args = { 0 };
     struct api_reencrypt_secrets_result total = { 0 };
     do {
         int32_t earlier = total.reencrypted;
-        enum status st = admin_fetch(API_METHOD_REENCRYPT_SECRETS, &args, &api_reencrypt_secrets_result_desc, &total);
+        enum status st = rpc_fetch(c, API_METHOD_REENCRYPT_SECRETS, &args, &api_reencrypt_secrets_result_desc, &total);
         if (st) return st;
         total.reencrypted += earlier;
     } while (total.remaining > 0);
@@ -29,5 +29,5 @@ const struct verb secret_reencrypt = {
     .description = "Every scheduler must have that key first. Afterwards only earlier backups need the other keys. It "
                    "fails if a secret cannot be decrypted, and leaves that one as it is.",
     .options = admin_options,
-    .run = reencrypt,
+    .run_in = reencrypt,
 };

@@ -19,20 +19,17 @@ static const struct option options[] = {
 };
 
 struct overview {
-    struct cluster *cluster;
     const struct node *replicas, *voters, *agents; /* of /api/v1/cluster */
     struct api_cluster_status_result *status;
 };
 
-static enum status fetch_overview(struct overview *o)
+static enum status fetch_overview(struct cluster *c, struct overview *o)
 {
     struct api_response *r;
     struct rpc_page page;
-    enum status st = cluster_find(cluster_argument, &o->cluster);
-    if (!st)
-        st = rpc_ask(o->cluster, API_METHOD_GET_CLUSTER_STATUS, &(struct api_get_cluster_status_args){ 0 }, RPC_REPEAT,
-                     &client.arena, &r);
-    if (!st) st = rpc_get_page(o->cluster, "/api/v1/cluster", &client.arena, &page);
+    enum status st = rpc_ask(c, API_METHOD_GET_CLUSTER_STATUS, &(struct api_get_cluster_status_args){ 0 }, RPC_REPEAT,
+                             &client.arena, &r);
+    if (!st) st = rpc_get_page(c, "/api/v1/cluster", &client.arena, &page);
     if (st) return st;
 
     o->replicas = node_member(page.root, "replicas");
@@ -96,15 +93,12 @@ static const char *silence_text(const struct cluster *c)
 }
 
 /* Only a person gets a timeout by default, because a script may use this command to wait for a scheduler. */
-static enum status fetch_in_time(struct overview *o)
+static enum status fetch_in_time(struct cluster *c, struct overview *o)
 {
     double seconds = timeout_secs;
     if (seconds < 0 && output_is_terminal()) seconds = TERMINAL_TIMEOUT_SECS;
-    struct cluster *c;
-    enum status st = cluster_find(cluster_argument, &c);
-    if (st) return st;
     timeout_start(seconds, 0, silence_text(c));
-    st = fetch_overview(o);
+    enum status st = fetch_overview(c, o);
 
     /* Only an explicit timeout also limits the details, which may come from a slow agent. */
     if (timeout_secs < 0) timeout_cancel();
@@ -112,10 +106,10 @@ static enum status fetch_in_time(struct overview *o)
     return st;
 }
 
-static enum status show_status(void)
+static enum status show_status(struct cluster *c)
 {
     struct overview o;
-    enum status st = fetch_in_time(&o);
+    enum status st = fetch_in_time(c, &o);
     if (st) return st;
 
     const char *leader = member_string(o.replicas->first, "address").p; /* the leader lists itself first */
@@ -137,7 +131,7 @@ static enum status show_status(void)
     if (n_absent) printf(" (%d inactive)", n_absent);
     printf("\n");
     if (node_count(o.replicas) > 1) print_replicas(o.replicas);
-    troubles_print(o.cluster, o.status);
+    troubles_print(c, o.status);
     return STATUS_OK;
 }
 
@@ -145,7 +139,7 @@ const struct verb cluster_status = {
     .name = "status",
     .summary = "Show the leader, the replicas and the problems",
     .options = status_options,
-    .run = show_status,
+    .run_in = show_status,
 };
 
 /* ---- agent list ---- */
@@ -195,10 +189,10 @@ static void print_agents(const struct overview *o)
     table_print(&table);
 }
 
-static enum status list_agents(void)
+static enum status list_agents(struct cluster *c)
 {
     struct overview o;
-    enum status st = fetch_overview(&o);
+    enum status st = fetch_overview(c, &o);
     if (st) return st;
     if (!client.json) {
         print_agents(&o);
@@ -223,5 +217,5 @@ const struct verb agent_list = {
     .summary = "List the agents with their capacity, use and maintenance",
     .description = "The amounts are what tasks have requested. 'aurora task top' shows what they consume.",
     .options = options,
-    .run = list_agents,
+    .run_in = list_agents,
 };

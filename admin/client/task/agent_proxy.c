@@ -46,16 +46,15 @@ enum status fail_without_tasks(struct cluster *c, const struct job_key *key)
     return fail(STATUS_PARAMETER, "%s was not found, or has no such instance.", key->text);
 }
 
-enum status proxy_choose_task(const struct job_key *key, enum task_choice choice, struct cluster **ret_cluster,
+enum status proxy_choose_task(struct cluster *c, const struct job_key *key, enum task_choice choice,
                               struct str *ret_task_id)
 {
     struct tasks tasks;
     if (key->n_instances > 1) return fail(STATUS_PARAMETER, "Name one instance (got %u).", key->n_instances);
-    enum status st = cluster_find(key->cluster, ret_cluster);
-    if (!st) st = proxy_check_release(*ret_cluster);
-    if (!st) st = tasks_of_job(*ret_cluster, key, false, false, &client.arena, &tasks);
+    enum status st = proxy_check_release(c);
+    if (!st) st = tasks_of_job(c, key, false, false, &client.arena, &tasks);
     if (st) return st;
-    if (!tasks.n) return fail_without_tasks(*ret_cluster, key);
+    if (!tasks.n) return fail_without_tasks(c, key);
 
     for (uint32_t i = 0; i < tasks.n; i++) {
         const struct api_scheduled_task *t = &tasks.v[i];

@@ -19,7 +19,7 @@ enum task_choice {
     TASK_PREVIOUS, /* the one before the newest */
 };
 /* A task of the key's instance; without one, of the first instance that has such a task. It is in client.arena. */
-enum status proxy_choose_task(const struct job_key *key, enum task_choice choice, struct cluster **ret_cluster,
+enum status proxy_choose_task(struct cluster *c, const struct job_key *key, enum task_choice choice,
                               struct str *ret_task_id);
 bool task_has_sandbox(const struct api_scheduled_task *t);
 /* Says why the key has no task, and returns STATUS_PARAMETER. */

@@ -39,11 +39,9 @@ static enum status select_jobs(void)
     return st;
 }
 
-static enum status run(void)
+static enum status run(struct cluster *c)
 {
-    enum status st = cluster_find(application.cluster, &cluster);
-    if (st) return st;
-
+    cluster = c;
     log_options.by_time = true;
     return logs_run(&(struct log_selector){
         .verb = &app_logs, .select = select_jobs, .select_new = select_jobs, .outlasts_tasks = true });
@@ -57,5 +55,5 @@ const struct verb app_logs = {
                    "read too, and a warning names output that is gone. --follow also reads the jobs of later "
                    "releases, until it is interrupted. The exit status is 4 if a running task's output cannot be read.",
     .options = options,
-    .run = run,
+    .run_in = run,
 };

@@ -173,9 +173,8 @@ static void write_request(struct str task_id, bool has_terminal, struct buf *out
     json_end_object(out);
 }
 
-static enum status run(void)
+static enum status run(struct cluster *c)
 {
-    struct cluster *c;
     struct str task_id;
     struct session s = { .has_terminal =
                              o.tty || (!o.no_tty && !o.no_stdin && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) };
@@ -184,7 +183,7 @@ static enum status run(void)
     /* Otherwise a connection would get the descriptor of a closed standard input. */
     if (fcntl(STDIN_FILENO, F_GETFD) < 0) (void)open("/dev/null", O_RDONLY);
     enum status st = proxy_check_words(&task_exec, &o.command);
-    if (!st) st = proxy_choose_task(&o.key, TASK_RUNNING, &c, &task_id);
+    if (!st) st = proxy_choose_task(c, &o.key, TASK_RUNNING, &task_id);
     if (!st) st = exec_sender_start(&s.sender, c, !o.no_stdin, s.has_terminal);
     if (st) return st;
 
@@ -230,5 +229,5 @@ const struct verb task_exec = {
                    "program. It is killed when this program exits. Options must precede it. The scheduler needs "
                    "-enable_task_exec; the agents need not be reachable.",
     .options = options,
-    .run = run,
+    .run_in = run,
 };

@@ -57,12 +57,11 @@ static enum status check_is_directory(struct cluster *c, struct str task_id)
     return !st && page.status == 200 ? fail(STATUS_FAILED, "The path is not a directory.") : st;
 }
 
-static enum status list_files(void)
+static enum status list_files(struct cluster *c)
 {
-    struct cluster *c;
     struct str task_id;
     struct rpc_page page = { 0 };
-    enum status st = proxy_choose_task(&o.key, o.previous ? TASK_PREVIOUS : TASK_LATEST, &c, &task_id);
+    enum status st = proxy_choose_task(c, &o.key, o.previous ? TASK_PREVIOUS : TASK_LATEST, &task_id);
     if (!st)
         st = rpc_get_page(c, output_path("files", task_id, o.sidecar, "path", o.path ? o.path : "", &client.arena),
                           &client.arena, &page);
@@ -78,7 +77,7 @@ const struct verb task_files = {
     .summary = "List a directory in the sandbox of an instance",
     .description = "It also works after the task has terminated, until the agent removes the sandbox.",
     .options = files_options,
-    .run = list_files,
+    .run_in = list_files,
 };
 
 /* ---- download ---- */
@@ -131,13 +130,15 @@ static enum status download_kept_output(struct download *d)
     return proxy_download(d);
 }
 
-static enum status download_file(void)
+static enum status download_file(struct cluster *c)
 {
     bool to_stdout = o.destination && strcmp(o.destination, "-") == 0;
     struct local_file file = { .path = local_path() };
-    struct download d = { .sidecar = o.sidecar, .file = o.path, .on_data = to_stdout ? NULL : save_data, .arg = &file };
+    struct download d = {
+        .cluster = c, .sidecar = o.sidecar, .file = o.path, .on_data = to_stdout ? NULL : save_data, .arg = &file
+    };
     terminal_allow_raw_pipes();
-    enum status st = proxy_choose_task(&o.key, o.previous ? TASK_PREVIOUS : TASK_LATEST, &d.cluster, &d.task_id);
+    enum status st = proxy_choose_task(c, &o.key, o.previous ? TASK_PREVIOUS : TASK_LATEST, &d.task_id);
     if (!st) st = proxy_download(&d);
     int64_t removed = d.gap.bytes;
     if (removed) st = download_kept_output(&d);
@@ -166,5 +167,5 @@ const struct verb task_download = {
     .description = "The file may be binary and of any size. One that was rendered with secrets is not served; "
                    "'aurora task exec' can read it.",
     .options = download_options,
-    .run = download_file,
+    .run_in = download_file,
 };

@@ -136,13 +136,11 @@ static uint32_t serve(struct run *v, uint32_t n)
     return left;
 }
 
-static enum status run(void)
+static enum status run(struct cluster *c)
 {
-    struct cluster *c;
     struct tasks tasks;
     terminal_allow_raw_pipes();
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = remote_tasks(c, &o.key, &tasks);
+    enum status st = remote_tasks(c, &o.key, &tasks);
     if (st) return st;
     if (!tasks.n) warn("No instance is running.");
     uint32_t n = 0, max = (uint32_t)o.threads < tasks.n ? (uint32_t)o.threads : tasks.n;
@@ -162,5 +160,5 @@ const struct verb task_run = {
         "the command fails. It needs ssh, and slave_root in clusters.json if the work directory of the agents is not "
         "/var/lib/mesos; 'aurora task exec' needs neither.",
     .options = options,
-    .run = run,
+    .run_in = run,
 };

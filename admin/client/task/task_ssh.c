@@ -76,17 +76,15 @@ static enum status add_container(struct texts *args, const struct cluster *c, co
     return STATUS_OK;
 }
 
-static enum status ssh(void)
+static enum status ssh(struct cluster *c)
 {
-    struct cluster *c;
     struct tasks tasks;
     struct texts args = { 0 };
     if (o.command && !o.key.has_instances) return fail(STATUS_PARAMETER, "--command requires an INSTANCE.");
     if (o.sidecar) o.container = true;
     if (o.container && remote_options.executor_sandbox)
         return fail(STATUS_PARAMETER, "--executor-sandbox cannot be combined with --container or --sidecar.");
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = remote_tasks(c, &o.key, &tasks);
+    enum status st = remote_tasks(c, &o.key, &tasks);
     if (!st && !tasks.n) st = fail(STATUS_PARAMETER, "Job %s not found, or the instance is not running.", o.key.text);
     if (st) return st;
     texts_add(&args, "ssh");
@@ -119,7 +117,7 @@ const struct verb task_ssh = {
                    "the task's variables. Where Mesos cannot run that, use --container: it logs in as you instead of "
                    "the role, and needs sudo on the agent.",
     .options = ssh_options,
-    .run = ssh,
+    .run_in = ssh,
 };
 
 /* ---- scp ---- */

@@ -39,12 +39,10 @@ static const struct option rollback_options[] = {
 };
 
 /* The arguments of these methods are those of resumeJobUpdate, or the first two of them. */
-static enum status change(enum api_method method, const char *text)
+static enum status change(struct cluster *c, enum api_method method, const char *text)
 {
-    struct cluster *c;
     struct api_job_update_key *key;
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = update_find_active(c, &o.key.job, &key);
+    enum status st = update_find_active(c, &o.key.job, &key);
     if (st) return st;
     if (!key && (method == API_METHOD_ROLLBACK_JOB_UPDATE || method == API_METHOD_ABORT_JOB_UPDATE))
         return fail(STATUS_PARAMETER,
@@ -63,29 +61,29 @@ static enum status change(enum api_method method, const char *text)
     return update_wait_for(c, key, back ? API_JOB_UPDATE_STATUS_ROLLED_BACK : API_JOB_UPDATE_STATUS_ROLLED_FORWARD);
 }
 
-static enum status pause_update(void)
+static enum status pause_update(struct cluster *c)
 {
-    return change(API_METHOD_PAUSE_JOB_UPDATE, "Update has been paused.");
+    return change(c, API_METHOD_PAUSE_JOB_UPDATE, "Update has been paused.");
 }
 
-static enum status resume(void)
+static enum status resume(struct cluster *c)
 {
-    return change(API_METHOD_RESUME_JOB_UPDATE, "Update has been resumed.");
+    return change(c, API_METHOD_RESUME_JOB_UPDATE, "Update has been resumed.");
 }
 
-static enum status promote(void)
+static enum status promote(struct cluster *c)
 {
-    return change(API_METHOD_PROMOTE_JOB_UPDATE, "Update has been promoted.");
+    return change(c, API_METHOD_PROMOTE_JOB_UPDATE, "Update has been promoted.");
 }
 
-static enum status abort_update(void)
+static enum status abort_update(struct cluster *c)
 {
-    return change(API_METHOD_ABORT_JOB_UPDATE, "Update has been aborted.");
+    return change(c, API_METHOD_ABORT_JOB_UPDATE, "Update has been aborted.");
 }
 
-static enum status rollback(void)
+static enum status rollback(struct cluster *c)
 {
-    return change(API_METHOD_ROLLBACK_JOB_UPDATE, "Update rollback has started.");
+    return change(c, API_METHOD_ROLLBACK_JOB_UPDATE, "Update rollback has started.");
 }
 
 const struct verb update_pause = {
@@ -93,7 +91,7 @@ const struct verb update_pause = {
     .summary = "Pause an update",
     .description = "Instance replacements in progress still complete.",
     .options = options,
-    .run = pause_update,
+    .run_in = pause_update,
 };
 
 const struct verb update_resume = {
@@ -101,14 +99,14 @@ const struct verb update_resume = {
     .summary = "Resume a paused update",
     .description = "With --even-if-blocked, it also continues an update that waits because a replacement cannot start.",
     .options = resume_options,
-    .run = resume,
+    .run_in = resume,
 };
 
 const struct verb update_promote = {
     .name = "promote",
     .summary = "Continue an update after its canaries",
     .options = waiting_options,
-    .run = promote,
+    .run_in = promote,
 };
 
 const struct verb update_abort = {
@@ -116,12 +114,12 @@ const struct verb update_abort = {
     .summary = "Abort an update without rolling it back",
     .description = "Updated instances keep the new configuration. To restore the old one, use rollback.",
     .options = options,
-    .run = abort_update,
+    .run_in = abort_update,
 };
 
 const struct verb update_rollback = {
     .name = "rollback",
     .summary = "Roll back an update that is in progress",
     .options = rollback_options,
-    .run = rollback,
+    .run_in = rollback,
 };

@@ -74,13 +74,9 @@ static const char *ago(int64_t ms)
     return arena_strf(&client.arena, "%s ago", age_text(ms)).p;
 }
 
-static enum status list(void)
+static enum status list(struct cluster *c)
 {
-    struct cluster *c;
     struct api_get_job_update_summaries_result all;
-    enum status st = pattern_complete(&update_list, &l.pattern);
-    if (!st) st = cluster_find(l.pattern.cluster, &c);
-    if (st) return st;
 
     struct api_job_update_query q = { .user = str_c(l.user) };
     struct api_job_key job = { str_c(l.pattern.role), str_c(l.pattern.environment), str_c(l.pattern.name) };
@@ -88,7 +84,7 @@ static enum status list(void)
         q.job_key = &job;
     else
         q.role = job_pattern_role(&l.pattern);
-    st = update_summaries(c, q, l.statuses, &all);
+    enum status st = update_summaries(c, q, l.statuses, &all);
     if (st) return st;
     struct buf json = { 0 };
     struct table_out t = { 0 };
@@ -116,7 +112,7 @@ const struct verb update_list = {
     .name = "list",
     .summary = "List active and completed updates",
     .options = list_options,
-    .run = list,
+    .run_in = list,
 };
 
 /* ---- info ---- */
@@ -246,13 +242,12 @@ static enum status show_inactive(struct cluster *c)
                 d ? " That was the last one." : " --last shows the newest.");
 }
 
-static enum status info(void)
+static enum status info(struct cluster *c)
 {
-    struct cluster *c;
     struct api_job_update_key *key = &(struct api_job_update_key){ &o.key.job, str_c(o.id) };
     const struct api_job_update_details *d = NULL;
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st && !o.id) st = o.last ? find_newest(c, &key) : update_find_active(c, &o.key.job, &key);
+    enum status st = STATUS_OK;
+    if (!o.id) st = o.last ? find_newest(c, &key) : update_find_active(c, &o.key.job, &key);
     if (!st && !key) return show_inactive(c);
     if (!st) st = update_details(c, key, &client.arena, &d);
     if (st) return st;
@@ -268,5 +263,5 @@ const struct verb update_info = {
     .name = "info",
     .summary = "Show the progress of an update, and what it is waiting for",
     .options = info_options,
-    .run = info,
+    .run_in = info,
 };

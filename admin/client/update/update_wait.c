@@ -190,12 +190,10 @@ static const struct option options[] = {
     OPTIONS_END,
 };
 
-static enum status run(void)
+static enum status run(struct cluster *c)
 {
-    struct cluster *c;
     struct api_job_update_key *key = &(struct api_job_update_key){ &o.key.job, str_c(o.id) };
-    enum status st = cluster_find(o.key.cluster, &c);
-    if (!st && !o.id) st = update_find_active(c, &o.key.job, &key);
+    enum status st = o.id ? STATUS_OK : update_find_active(c, &o.key.job, &key);
     if (!st && !key) st = fail(STATUS_PARAMETER, "There is no active update for this job.");
     return st ? st : update_wait_for(c, key, API_JOB_UPDATE_STATUS_ROLLED_FORWARD);
 }
@@ -206,5 +204,5 @@ const struct verb update_wait = {
     .description = "The exit status is 0 if the update has succeeded, 4 if it was rolled back, and 20 if it was "
                    "aborted or has failed.",
     .options = options,
-    .run = run,
+    .run_in = run,
 };
