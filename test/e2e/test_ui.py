@@ -223,15 +223,17 @@ class UserActions(Case):
         self.assertEqual(0, self.running("toy"))
 
     def test_refusal(self):
-        """What the scheduler refuses is said in the dialog."""
+        """What the scheduler would refuse is said in the dialog, whose button then does not work."""
         scene.create("ads/devel/huge", 1)
         browser.open("/scheduler/ads/devel/huge", "Its instance runs")
         browser.press("Scale…")
         browser.type("dialog[open] input", "999999")
-        browser.press("Scale to 999,999 instances")
-        self.assertIn("Instance count must be between", browser.find("dialog[open] [role=alert]").text)
+        wait_until(lambda: "Instance count must be between" in browser.find("dialog[open]").text, what="the refusal")
+        button = browser.find("dialog[open] .foot button:last-child")
+        self.assertEqual(("Scale to 999,999 instances", False), (button.text, button.is_enabled()))
         browser.press("Cancel")
-        self.assertRegex(" ".join(browser.errors()), "scaleJob .* 400")  # the browser itself notes it
+        browser.open("/scheduler/ads/devel/huge", "Its instance runs")  # ends a dry run that is under way
+        self.assertRegex(" ".join(browser.errors()), r"scaleJob\?dryRun .* 400")  # the browser itself notes it
 
     def test_update(self):
         path = f"/scheduler/payments/prod/ledger/update/{scene.paused}"
