@@ -102,8 +102,8 @@ static const char *find_namesakes(const char *word)
     const char *found = NULL;
     for (const struct noun *n = nouns; n->name; n++) {
         if (noun_verb(n) || !verb_find(n->verbs, word)) continue;
-        const char *command = arena_strf(&client.arena, "'aurora %s %s'", n->name, word).p;
-        found = found ? arena_strf(&client.arena, "%s or %s", found, command).p : command;
+        const char *command = textf("'aurora %s %s'", n->name, word);
+        found = found ? textf("%s or %s", found, command) : command;
     }
     return found;
 }
@@ -112,12 +112,12 @@ static const char *correct_typo(const struct noun *typed, const char *word)
 {
     if (!typed) {
         for (const struct noun *n = nouns; n->name; n++)
-            if (names_are_near(str_c(n->name), str_c(word))) return arena_strf(&client.arena, "'aurora %s'", n->name).p;
+            if (names_are_near(str_c(n->name), str_c(word))) return textf("'aurora %s'", n->name);
         return NULL;
     }
     for (const struct verb *const *v = typed->verbs; *v; v++)
         if (!verb_is_heading(*v) && names_are_near(str_c((*v)->name), str_c(word)))
-            return arena_strf(&client.arena, "'aurora %s %s'", typed->name, (*v)->name).p;
+            return textf("'aurora %s %s'", typed->name, (*v)->name);
     return NULL;
 }
 
@@ -133,5 +133,5 @@ static const char *find_meant(const struct noun *typed, const char *word)
 const char *suggest_commands(const struct noun *typed, const char *word)
 {
     const char *meant = client.is_admin ? NULL : find_meant(typed, word);
-    return meant ? arena_strf(&client.arena, "; did you mean %s?", meant).p : "";
+    return meant ? textf("; did you mean %s?", meant) : "";
 }

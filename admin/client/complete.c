@@ -3,13 +3,12 @@
 #include "admin/client/lib/clusters.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 void completion_add(const struct completion *c, struct str text, const char *end)
 {
     const char *begun = c->word + c->kept;
     if (text.n < strlen(begun) || memcmp(text.p, begun, strlen(begun)) != 0) return;
-    const char *whole = arena_strf(&client.arena, "%.*s%.*s%s", (int)c->kept, c->word, STR_ARG(text), end).p;
+    const char *whole = textf("%.*s%.*s%s", (int)c->kept, c->word, STR_ARG(text), end);
     printf("%s\n", whole + c->known);
 }
 
@@ -40,7 +39,7 @@ static void read_word(struct typed *t, const struct verb *v, const char *word)
 static void add_option(const struct option *o, void *arg)
 {
     if (!o->help || o->kind >= OPTION_ARGUMENT) return;
-    completion_add(arg, arena_strf(&client.arena, "--%s", o->name), o->kind == OPTION_VALUE ? "=" : "");
+    completion_add(arg, strf("--%s", o->name), o->kind == OPTION_VALUE ? "=" : "");
 }
 
 static void add_value(struct completion *c, const struct option *o)
@@ -64,8 +63,7 @@ static void complete_verb(struct completion *c, const struct verb *v, const stru
 {
     /* The meaning of an abbreviation depends on the command. */
     client.command = client.program;
-    for (uint32_t i = 0; i < at; i++)
-        client.command = arena_strf(&client.arena, "%s %s", client.command, words->v[i]).p;
+    for (uint32_t i = 0; i < at; i++) client.command = textf("%s %s", client.command, words->v[i]);
 
     struct typed t = { 0 };
     for (; at + 1 < words->n; at++) read_word(&t, v, words->v[at]);
@@ -125,7 +123,7 @@ static struct texts join(int argc, char **argv, size_t *ret_known)
         bool is_break = *argv[i] && !argv[i][strspn(argv[i], "=:")];
         goes_on = words.n && (goes_on || is_break);
         if (goes_on)
-            words.v[words.n - 1] = arena_strf(&client.arena, "%s%s", words.v[words.n - 1], argv[i]).p;
+            words.v[words.n - 1] = textf("%s%s", words.v[words.n - 1], argv[i]);
         else
             texts_add(&words, argv[i]);
         goes_on = is_break;

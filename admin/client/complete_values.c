@@ -84,7 +84,7 @@ static void add_instances(struct completion *c, const struct str parts[3])
     struct api_get_job_status_args args = { .job = &(struct api_job_key){ parts[0], parts[1], parts[2] } };
     const struct api_job_status_result *status = ask(c, API_METHOD_GET_JOB_STATUS, &args).job_status_result;
     for (uint32_t i = 0; status && i < status->n_instances; i++)
-        completion_add(c, arena_strf(&client.arena, "%d", status->instances[i].instance_id), "");
+        completion_add(c, strf("%d", status->instances[i].instance_id), "");
 }
 
 /* Without an environment, it adds the secrets of the whole role, and the environments that have their own. */

@@ -63,7 +63,7 @@ static enum status list_verbs(const struct noun *n, enum status st)
 /* argv: the words after the noun. */
 static enum status run_noun(const struct noun *n, int argc, char **argv)
 {
-    const char *command = arena_strf(&client.arena, "%s %s", client.program, n->name).p;
+    const char *command = textf("%s %s", client.program, n->name);
     if (noun_verb(n)) return run(noun_verb(n), command, argc, argv);
     if (argc < 1) return list_verbs(n, STATUS_USAGE);
     if (is_help(argv[0])) return list_verbs(n, STATUS_OK);
@@ -73,7 +73,7 @@ static enum status run_noun(const struct noun *n, int argc, char **argv)
         return fail(STATUS_USAGE, "%s: error: unknown subcommand '%s'%s", command, argv[0],
                     suggest_commands(n, argv[0]));
     }
-    return run(v, arena_strf(&client.arena, "%s %s", command, v->name).p, argc - 1, argv + 1);
+    return run(v, textf("%s %s", command, v->name), argc - 1, argv + 1);
 }
 
 static enum status aurora(int argc, char **argv)
@@ -112,8 +112,7 @@ static enum status run_command(const char *name, int argc, char **argv)
     const struct verb *v = verb_find(admin_commands, name);
     const struct noun *n = noun_find(admin_nouns, name);
     if (!v && !n) return fail(STATUS_CRASH, "Unknown command '%s'. 'aurora_admin help' lists all commands.", name);
-    enum status st =
-        n ? run_noun(n, argc, argv) : run(v, arena_strf(&client.arena, "aurora_admin %s", v->name).p, argc, argv);
+    enum status st = n ? run_noun(n, argc, argv) : run(v, textf("aurora_admin %s", v->name), argc, argv);
     if (v && v->is_monitor) return st;
     return st == STATUS_OK || st == STATUS_USAGE ? st : STATUS_CRASH;
 }

@@ -27,14 +27,13 @@ static const struct named_value *find_port(const struct map *values, struct str 
                                          "ADDR",     "SERVER",    "ENDPOINT", "URL" };
     for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++) {
         for (const char *at = name.p; (at = strstr(at, words[i])); at++) {
-            struct str other =
-                arena_strf(&client.arena, "%.*sPORT%s", (int)(at - name.p), name.p, at + strlen(words[i]));
+            struct str other = strf("%.*sPORT%s", (int)(at - name.p), name.p, at + strlen(words[i]));
             const struct map_link *port = map_find(values, other);
-            if (!port) port = map_find(values, arena_strf(&client.arena, "%s_NUMBER", other.p));
+            if (!port) port = map_find(values, strf("%s_NUMBER", other.p));
             if (port) return (const struct named_value *)port;
         }
     }
-    return (const struct named_value *)map_find(values, arena_strf(&client.arena, "%s_PORT", name.p));
+    return (const struct named_value *)map_find(values, strf("%s_PORT", name.p));
 }
 
 void mention_split_addresses(struct service *s)
@@ -54,9 +53,7 @@ void mention_split_addresses(struct service *s)
 
     for (const struct map_link *l = values.first; l; l = l->next) {
         const struct named_value *host = (const struct named_value *)l, *port = find_port(&values, l->key);
-        if (port)
-            service_mention(s, arena_strf(&client.arena, "%.*s:%.*s", STR_ARG(host->value), STR_ARG(port->value)),
-                            NULL);
+        if (port) service_mention(s, strf("%.*s:%.*s", STR_ARG(host->value), STR_ARG(port->value)), NULL);
     }
     while (values.first) map_remove(&values, values.first);
 }
@@ -81,7 +78,7 @@ static const struct item *shared_network(const struct project *p, const struct s
         (item_is(own, "host") || str_has_prefix(own->text, "service:") || str_has_prefix(own->text, "container:")))
         return own;
 
-    const char *joins = arena_strf(&client.arena, "service:%s", s->from->name.p).p;
+    const char *joins = textf("service:%s", s->from->name.p);
     for (const struct service *other = p->services; other; other = other->next) {
         const struct item *mode = item_find(other->from, STR("network_mode"));
         if (item_is(mode, joins)) return mode;

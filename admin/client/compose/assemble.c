@@ -19,7 +19,7 @@ static bool check_chain(struct project *p, const struct item *field, const struc
     const char *names = chain->name;
     unsigned depth = 0;
     for (const struct chain *link = chain->outer; link; link = link->outer, depth++) {
-        names = arena_strf(&client.arena, "%s -> %s", link->name, names).p;
+        names = textf("%s -> %s", link->name, names);
         if (str_eq(link->identity, chain->identity))
             project_error(p, field, "\"%s\" forms a cycle: %s", field->name.p, names);
     }
@@ -38,7 +38,7 @@ static struct scope *scope_new(struct project *p, struct scope *outer, struct st
 static void load_dotenv(struct scope *scope)
 {
     /* A directory of this name is usually a virtual environment of Python. */
-    const char *path = arena_strf(&client.arena, "%.*s.env", STR_ARG(scope->directory)).p;
+    const char *path = textf("%.*s.env", STR_ARG(scope->directory));
     struct stat st;
     if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode)) scope_load_variables(scope, path);
 }
@@ -75,7 +75,7 @@ static struct item *extended_file(struct scope *scope, const char *path)
 
 static struct chain link_of(const struct item *root, const struct item *service, const struct chain *outer)
 {
-    struct str identity = arena_strf(&client.arena, "%s:%s", path_resolved(root->path).p, service->name.p);
+    struct str identity = strf("%s:%s", path_resolved(root->path).p, service->name.p);
     return (struct chain){ identity, service->name.p, outer };
 }
 
@@ -143,7 +143,7 @@ static struct item *load_included(const struct item *include, struct item *entry
     }
 
     struct scope *scope = scope_new(p, entry->scope, directory_of(paths.v[0]));
-    if (directory) scope->directory = arena_strf(&client.arena, "%s/", path_beside(directory, text_of(p, directory)));
+    if (directory) scope->directory = strf("%s/", path_beside(directory, text_of(p, directory)));
     for (uint32_t i = 0; i < variables.n; i++) scope_load_variables(scope, variables.v[i]);
     if (!variables.n) load_dotenv(scope);
     return load_files(scope, paths, include, chain);
@@ -245,7 +245,7 @@ static void note_override_file(struct project *p)
 
     for (struct str extensions = STR("yaml yml"); extensions.n;) {
         extension = str_cut(&extensions, ' ');
-        struct str other = arena_strf(&client.arena, "%.*s.override.%.*s", STR_ARG(stem), STR_ARG(extension));
+        struct str other = strf("%.*s.override.%.*s", STR_ARG(stem), STR_ARG(extension));
         if (access(path_beside(p->root, other), F_OK) == 0)
             note_untranslated(p, p->root, "%s: name both files with -f to merge them", other.p);
     }

@@ -75,7 +75,7 @@ static void add_words(struct project *p, struct service *s, const struct item *f
     EACH_ITEM (word, words) {
         /* These words name a program or its subcommand, even if a service has the same name. */
         bool is_program = is_listed(word->text, "worker celery beat sidekiq cron");
-        if (!is_program) service_mention(s, word->text, arena_strf(&client.arena, "\"%s\"", field).p);
+        if (!is_program) service_mention(s, word->text, textf("\"%s\"", field));
 
         struct placeholder found;
         if (placeholder_next(&(struct str){ word->text.p, word->text.n }, &found))
@@ -115,7 +115,7 @@ void add_shell_text(struct buf *out, struct str text)
 /* Gives the job a variable with this secret, and returns its name. */
 static const char *variable_for_check(struct service *s, const struct project *p, struct str secret)
 {
-    const char *name = arena_strf(&client.arena, "CHECK_%s", secret_named(p, secret)->variable.p).p;
+    const char *name = textf("CHECK_%s", secret_named(p, secret)->variable.p);
     item_set_text(item_field(s->job, STR("secrets"), ITEM_MAP), name, arena_str(&client.arena, secret));
     return name;
 }

@@ -4,7 +4,6 @@
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
-#include <ctype.h>
 #include <fnmatch.h>
 
 struct item *item_first(const struct item *parent)
@@ -108,7 +107,7 @@ struct item *item_set_text(struct item *map, const char *name, struct str text)
 
 struct item *item_set_number(struct item *map, const char *name, double number)
 {
-    struct item *field = item_set_text(map, name, arena_strf(&client.arena, "%.15g", number));
+    struct item *field = item_set_text(map, name, strf("%.15g", number));
     field->is_bare = true;
     return field;
 }

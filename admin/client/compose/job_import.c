@@ -33,23 +33,20 @@ static bool is_key(struct str text, uint32_t wanted)
 static bool parse_application(const char *text, void *to, struct buf *why)
 {
     if (is_key(with_sample_values(str_c(text)), 3)) return parse_text(text, to, why);
-    buf_addf(why, "'%s' must be ROLE/ENV/NAME or CLUSTER/ROLE/ENV/NAME", text);
-    return false;
+    return parse_error(why, "'%s' must be ROLE/ENV/NAME or CLUSTER/ROLE/ENV/NAME", text);
 }
 
 static bool parse_host(const char *text, void *to, struct buf *why)
 {
     const char *problem = host_option_parse(text, &(struct host_option){ 0 });
     if (!problem) return parse_texts(text, to, why);
-    buf_addf(why, "'%s': %s", text, problem);
-    return false;
+    return parse_error(why, "'%s': %s", text, problem);
 }
 
 static bool parse_key(const char *text, void *to, struct buf *why)
 {
     if (is_key(with_sample_values(str_c(text)), 2)) return parse_text(text, to, why);
-    buf_addf(why, "'%s' must be ROLE/ENV or CLUSTER/ROLE/ENV", text);
-    return false;
+    return parse_error(why, "'%s' must be ROLE/ENV or CLUSTER/ROLE/ENV", text);
 }
 
 static bool parse_size(const char *text, void *to, struct buf *why)
@@ -57,8 +54,7 @@ static bool parse_size(const char *text, void *to, struct buf *why)
     double bytes;
     if (quantity_size(str_c(text), QUANTITY_BYTES, QUANTITY_UNIT_REQUIRED, &bytes) && bytes >= QUANTITY_MB)
         return parse_text(text, to, why);
-    buf_addf(why, "'%s' must be a size of at least 1 MB, such as 20GB", text);
-    return false;
+    return parse_error(why, "'%s' must be a size of at least 1 MB, such as 20GB", text);
 }
 
 static const struct option import_options[] = {
@@ -115,7 +111,7 @@ static void choose_names(struct project *p)
     const struct item *own = item_take(p->root, "name");
     if (own) p->name = text_of(p, own);
     p->name = project_name(variable_at(p->root, STR("COMPOSE_PROJECT_NAME")));
-    p->key = o.key ? str_c(o.key) : arena_strf(&client.arena, "%s/" DEFAULT_ENVIRONMENT, p->name.p);
+    p->key = o.key ? str_c(o.key) : strf("%s/" DEFAULT_ENVIRONMENT, p->name.p);
     p->bound_key = bound(p->key);
 }
 

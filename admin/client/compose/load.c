@@ -59,7 +59,7 @@ static struct str look_up_masked(void *arg, struct str name)
     const struct scope *scope = arg;
     struct env_variable variable = { name, look_up(arg, name) };
     if (!has_password(scope, variable)) return variable.value;
-    return arena_strf(&client.arena, "%%secret:%s%%", secret_of_variable(scope, scope->owner, variable)->name.p);
+    return strf("%%secret:%s%%", secret_of_variable(scope, scope->owner, variable)->name.p);
 }
 
 /* False after an error. */
@@ -242,7 +242,7 @@ static struct str read_text(struct project *p, const char *path)
     struct str bytes;
     const char *problem =
         strcmp(path, "-") == 0 ? read_standard_input(p, &bytes) : path_read(path, LIMIT_COMPOSE_BYTES, &bytes);
-    if (!problem && bytes.n > LIMIT_COMPOSE_BYTES) problem = arena_strf(&client.arena, "%s is too large", path).p;
+    if (!problem && bytes.n > LIMIT_COMPOSE_BYTES) problem = textf("%s is too large", path);
     if (problem) {
         p->status = fail(STATUS_CONFIG, "%s", problem);
         return (struct str){ 0 };
@@ -311,7 +311,7 @@ void item_make_map(struct project *p, struct item *item)
         field->masked = (struct str){ 0 };
         if (!element->masked.p) continue;
 
-        if (str_has_prefix(element->masked, arena_strf(&client.arena, "%s=", field->name.p).p))
+        if (str_has_prefix(element->masked, textf("%s=", field->name.p)))
             field->masked = text_after(element->masked, name.n + 1);
         else
             project_error(p, element, "a password must be the value in NAME=value, and no part of the name");

@@ -15,9 +15,9 @@ static void note_dropped(struct project *p, const struct service *s, const struc
     else if (m->is_read_only)
         note_untranslated(p, m->at, "%s", m->why);
     else if (item_is_true(item_find(s->from, STR("read_only"))))
-        note_loss(p, NOTE_LOSS, m->at, "writes to %s fail: %s", m->target.p, m->why);
+        note_ranked(p, NOTE_LOSS, m->at, "writes to %s fail: %s", m->target.p, m->why);
     else
-        note_loss(p, NOTE_LOSS, m->at, "writes to %s are lost at each restart: %s", m->target.p, m->why);
+        note_ranked(p, NOTE_LOSS, m->at, "writes to %s are lost at each restart: %s", m->target.p, m->why);
 }
 
 static void note_agent_path(struct project *p, const struct mount *m)
@@ -43,9 +43,9 @@ static void note_not_copied(struct project *p, const struct mount *m, const char
     }
 
     struct str source = m->source;
-    if (m->device.p) source = arena_strf(&client.arena, "%s (%s)", m->source.p, m->device.p);
-    note_loss(p, NOTE_LOSS, m->at, "the data in %s is not copied: %s is now %s, which starts empty", m->target.p,
-              source.p, successor);
+    if (m->device.p) source = strf("%s (%s)", m->source.p, m->device.p);
+    note_ranked(p, NOTE_LOSS, m->at, "the data in %s is not copied: %s is now %s, which starts empty", m->target.p,
+                source.p, successor);
 }
 
 static void note_storage(struct project *p, const struct service *s, const struct mount *m)
@@ -78,7 +78,7 @@ static void note_fate(struct project *p, const struct service *s, const struct m
         /* Programs only read their settings and scripts in these directories. */
         if (strstr(m->target.p, "/etc/") || str_has_prefix(m->target, "/docker-entrypoint")) break;
         if (!m->is_read_only)
-            note_loss(
+            note_ranked(
                 p, NOTE_READ_ONLY, m->at,
                 "writes to %s fail or are lost: %s is now a read-only copy; if the service writes there, use \"data\"",
                 m->target.p, m->source.p);
@@ -125,12 +125,13 @@ static void note_sharing(struct project *p, const struct service *s, const struc
     if (!sharer) return;
 
     if (m->fate == FATE_AGENT_PATH)
-        note_loss(p, NOTE_LOSS, m->at, "the data in %s is no longer shared with %s, except on one agent; use \"where\"",
-                  m->target.p, sharer);
+        note_ranked(p, NOTE_LOSS, m->at,
+                    "the data in %s is no longer shared with %s, except on one agent; use \"where\"", m->target.p,
+                    sharer);
     else
-        note_loss(p, NOTE_LOSS, m->at,
-                  "the data in %s is no longer shared: instead of sharing the %s %s with %s, " SHARING_ADVICE,
-                  m->target.p, m->kind == MOUNT_NAMED ? "volume" : "path", m->source.p, sharer);
+        note_ranked(p, NOTE_LOSS, m->at,
+                    "the data in %s is no longer shared: instead of sharing the %s %s with %s, " SHARING_ADVICE,
+                    m->target.p, m->kind == MOUNT_NAMED ? "volume" : "path", m->source.p, sharer);
 }
 
 /* ---------------- the service ---------------- */
@@ -149,8 +150,8 @@ static void note_database(struct project *p, const struct service *s)
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
         has_storage |= !m->is_read_only && m->fate != FATE_FILES;
     if (!has_storage && (service_listens(p, s) || is_depended_on(p, s)))
-        note_loss(p, NOTE_LOSS, s->from,
-                  "writes to the database are lost at each restart: it has no volume; add \"data\"");
+        note_ranked(p, NOTE_LOSS, s->from,
+                    "writes to the database are lost at each restart: it has no volume; add \"data\"");
 }
 
 /* Any other Redis may be a cache. */

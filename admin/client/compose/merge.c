@@ -63,7 +63,7 @@ static void merge(struct project *p, struct item *base, struct item *over, struc
 static struct str path_of_field(struct str parent, struct str name)
 {
     if (str_eq(parent, STR("-.services"))) return STR("");
-    return arena_strf(&client.arena, "%s.%s", parent.p, name.p);
+    return strf("%s.%s", parent.p, name.p);
 }
 
 static void merge_maps(struct project *p, struct item *base, const struct item *over, struct str path)

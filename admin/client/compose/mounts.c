@@ -64,7 +64,7 @@ const char *unused_name(const struct item *map, struct str wanted, const char *r
 
     if (!text.len || is_listed(str_c(buf_cstr(&text)), reserved)) buf_adds(&text, text.len ? "-files" : "files");
     struct str first = keep_text(&text), name = first;
-    for (unsigned n = 2; item_find(map, name); n++) name = arena_strf(&client.arena, "%s-%u", first.p, n);
+    for (unsigned n = 2; item_find(map, name); n++) name = strf("%s-%u", first.p, n);
     return name.p;
 }
 
@@ -94,16 +94,14 @@ static struct item *add_file(struct mounter *m, const struct item *at, struct st
             problem = "is taken by another file";
     if (problem) {
         leave_out(m, at,
-                  arena_strf(&client.arena, "the file at %s: its path %s; mount it elsewhere, or put it into the image",
-                             target.p, problem));
+                  strf("the file at %s: its path %s; mount it elsewhere, or put it into the image", target.p, problem));
         return NULL;
     }
 
     if (item_count(files) == LIMIT_TASK_FILES || m->file_bytes + bytes > LIMIT_TASK_FILE_BYTES) {
         leave_out(m, at,
-                  arena_strf(&client.arena,
-                             "the file at %s: a job has at most %d files, of %u KiB; put it into the image", target.p,
-                             LIMIT_TASK_FILES, LIMIT_TASK_FILE_BYTES >> 10));
+                  strf("the file at %s: a job has at most %d files, of %u KiB; put it into the image", target.p,
+                       LIMIT_TASK_FILES, LIMIT_TASK_FILE_BYTES >> 10));
         return NULL;
     }
 
@@ -128,8 +126,7 @@ static void add_secret_file(struct mounter *m, const struct item *at, struct str
     struct str content = STR("");
     if (secret->path) path_read(secret->path, LIMIT_TASK_SECRET_BYTES, &content);
     bool has_line_ending = content.n && content.p[content.n - 1] == '\n';
-    item_set_text(file, "text",
-                  arena_strf(&client.arena, "%%secret:%s%%%s", secret_use(secret).p, has_line_ending ? "\n" : ""));
+    item_set_text(file, "text", strf("%%secret:%s%%%s", secret_use(secret).p, has_line_ending ? "\n" : ""));
     item_set_boolean(file, "template", true);
     if (secret->path && str_has_prefix(content, "#!")) keep_executable(file, secret->path);
 }
@@ -210,9 +207,8 @@ static void add_local_file(struct mounter *m, const struct item *at, const char 
     struct str text = read_small_text(path), name = path_last_name(str_c(path));
     if (!text.p) {
         leave_out(m, at,
-                  arena_strf(&client.arena,
-                             "%s is no readable text of at most %u KiB; use the image, \"fetch\" or \"data\"", path,
-                             LIMIT_TASK_FILE_BYTES >> 10));
+                  strf("%s is no readable text of at most %u KiB; use the image, \"fetch\" or \"data\"", path,
+                       LIMIT_TASK_FILE_BYTES >> 10));
         return;
     }
     service_mention(m->s, text, target.p);
@@ -243,8 +239,8 @@ static bool list_directory(const char *directory, const char *prefix, unsigned d
 
     bool is_small = n <= MAX_DIRECTORY_FILES + 2;
     for (int i = 0; i < n; i++) {
-        struct str name = arena_strf(&client.arena, "%s/%s", prefix, entries[i]->d_name);
-        const char *path = arena_strf(&client.arena, "%s/%s", directory, entries[i]->d_name).p;
+        struct str name = strf("%s/%s", prefix, entries[i]->d_name);
+        const char *path = textf("%s/%s", directory, entries[i]->d_name);
         bool is_ignored = is_listed(str_c(entries[i]->d_name), ". .. .gitkeep .keep .gitignore .DS_Store");
         free(entries[i]);
         if (is_ignored || !is_small) continue;
@@ -287,11 +283,9 @@ static void add_data(struct mounter *m, struct mount *mount, struct str name)
     const struct item *outer = overlapping_data(m, mount->target);
     if (outer && is_covered(m, mount, outer->text)) problem = "must not be within both a volume and another mount";
     if (!outer && item_count(m->data) == LIMIT_TASK_DATA_MOUNTS)
-        problem = arena_strf(&client.arena, "is beyond the %d of a job; mount a common parent directory",
-                             LIMIT_TASK_DATA_MOUNTS)
-                      .p;
+        problem = textf("is beyond the %d of a job; mount a common parent directory", LIMIT_TASK_DATA_MOUNTS);
     if (problem) {
-        mount->why = arena_strf(&client.arena, "the volume at %s: its path %s", mount->target.p, problem).p;
+        mount->why = textf("the volume at %s: its path %s", mount->target.p, problem);
         return;
     }
 
@@ -323,8 +317,7 @@ static void identify_named_volume(struct project *p, struct mount *mount)
         mount->storage = mount->device = path_resolved(path_beside(device, device->text));
 
     const struct item *subpath = item_find(item_find(mount->at, STR("volume")), STR("subpath"));
-    if (subpath && subpath->text.n)
-        mount->storage = arena_strf(&client.arena, "%s/%s", mount->storage.p, subpath->text.p);
+    if (subpath && subpath->text.n) mount->storage = strf("%s/%s", mount->storage.p, subpath->text.p);
 }
 
 static void write_data(const struct mounter *m)
@@ -354,8 +347,7 @@ static void write_data(const struct mounter *m)
 
 static void add_host_path(struct mounter *m, struct mount *mount)
 {
-    struct str entry =
-        arena_strf(&client.arena, "%s:%s%s", mount->source.p, mount->target.p, mount->is_read_only ? ":ro" : "");
+    struct str entry = strf("%s:%s%s", mount->source.p, mount->target.p, mount->is_read_only ? ":ro" : "");
     item_add_element(item_field(m->s->job, STR("volumes"), ITEM_LIST), ITEM_TEXT, entry);
     mount->fate = FATE_AGENT_PATH;
 }
@@ -392,7 +384,7 @@ static const char *local_path(const struct mount *mount)
 {
     const char *home = getenv("HOME");
     if (!home || !str_has_prefix(mount->source, "~")) return path_beside(mount->at, mount->source);
-    return arena_strf(&client.arena, "%s%s", home, mount->source.p + 1).p;
+    return textf("%s%s", home, mount->source.p + 1);
 }
 
 static bool is_path_of_agent(const struct project *p, const struct mount *mount)
@@ -451,8 +443,8 @@ static void add_path(struct mounter *m, struct mount *mount, enum pass pass)
         break;
     case USE_FILES:
         EACH_ITEM (file, &files)
-            add_local_file(m, mount->at, arena_strf(&client.arena, "%s%s", path, file->text.p).p,
-                           arena_strf(&client.arena, "%s%s", mount->target.p, file->text.p));
+            add_local_file(m, mount->at, textf("%s%s", path, file->text.p),
+                           strf("%s%s", mount->target.p, file->text.p));
         mount->fate = FATE_FILES;
         break;
     case USE_DATA:
@@ -460,20 +452,16 @@ static void add_path(struct mounter *m, struct mount *mount, enum pass pass)
         if (pass == PASS_DATA)
             add_data(m, mount, path_last_name(mount->target));
         else
-            mount->why =
-                arena_strf(&client.arena, "the directory %s: a job's files have at most %u KiB; put it into the image",
-                           mount->source.p, LIMIT_TASK_FILE_BYTES >> 10)
-                    .p;
+            mount->why = textf("the directory %s: a job's files have at most %u KiB; put it into the image",
+                               mount->source.p, LIMIT_TASK_FILE_BYTES >> 10);
         break;
     case USE_MISSING_FILE:
-        mount->why = arena_strf(&client.arena, "create the file %s, and import again", mount->source.p).p;
+        mount->why = textf("create the file %s, and import again", mount->source.p);
         break;
     case USE_IMAGE:
-        mount->why = arena_strf(&client.arena,
-                                "agents cannot mount the directory %s; put it into the image, or use \"data\" for what "
-                                "the service writes",
-                                mount->source.p)
-                         .p;
+        mount->why = textf("agents cannot mount the directory %s; put it into the image, or use \"data\" for what "
+                           "the service writes",
+                           mount->source.p);
         break;
     }
 }
@@ -601,7 +589,7 @@ static void keep_database_files(struct service *s)
     if (volume.is_exact && found->target.n < path.n) found->target = path;
     if (found->kind != MOUNT_ANONYMOUS) return;
     found->kind = MOUNT_NAMED;
-    found->source = arena_strf(&client.arena, "%s-files", s->from->name.p);
+    found->source = strf("%s-files", s->from->name.p);
 }
 
 static void read_volumes(const struct mounter *m)
@@ -659,8 +647,7 @@ struct str grant_target(const struct item *entry, const char *field)
 
     struct str path = text_of(entry->scope->project, name);
     if (str_has_prefix(path, "/")) return clean_target(path);
-    return clean_target(
-        arena_strf(&client.arena, "%s/%s", strcmp(field, "secrets") == 0 ? "/run/secrets" : "", path.p));
+    return clean_target(strf("%s/%s", strcmp(field, "secrets") == 0 ? "/run/secrets" : "", path.p));
 }
 
 static void translate_grants(struct mounter *m, const char *field, void (*translate)(struct mounter *, struct grant))

@@ -38,8 +38,7 @@ void collect_names(struct project *p, struct service *s)
     }
 
     const struct item *host = item_find(s->from, STR("hostname")), *domain = item_find(s->from, STR("domainname"));
-    if (host && domain && host->text.n && domain->text.n)
-        add_name(p, s, arena_strf(&client.arena, "%s.%s", host->text.p, domain->text.p));
+    if (host && domain && host->text.n && domain->text.n) add_name(p, s, strf("%s.%s", host->text.p, domain->text.p));
 
     for (const struct service *other = p->services; other; other = other->next) {
         EACH_ITEM (link, item_find(other->from, STR("links"))) {
@@ -191,7 +190,7 @@ static enum call surest_call(const struct service *user, const struct service *s
 /* The alias of a link is often the default host of an image, which the file does not repeat. */
 static bool has_link_as(const struct service *user, const struct service *s, struct str alias)
 {
-    const char *wanted = arena_strf(&client.arena, "%s:%.*s", s->from->name.p, STR_ARG(alias)).p;
+    const char *wanted = textf("%s:%.*s", s->from->name.p, STR_ARG(alias));
     EACH_ITEM (link, item_find(user->from, STR("links")))
         if (item_is(link, wanted)) return true;
     return false;
@@ -220,7 +219,7 @@ static void mention_new_name(struct service *user, struct str text, struct str n
     for (const char *at; (at = find_host(text, name));) {
         text = text_after(text, (size_t)(at - text.p) + name.n);
         uint16_t port = str_has_prefix(text, ":") ? leading_port(text_after(text, 1)) : 0;
-        service_mention(user, port ? arena_strf(&client.arena, "%s:%u", host.p, port) : host, NULL);
+        service_mention(user, port ? strf("%s:%u", host.p, port) : host, NULL);
     }
 }
 

@@ -67,39 +67,26 @@ struct item *expect(struct project *p, struct item *item, enum item_kind kind)
     return NULL;
 }
 
-__attribute__((format(printf, 4, 0))) static void add(struct project *p, const struct item *at, const char *prefix,
-                                                      const char *fmt, va_list ap)
+void note_ranked(struct project *p, enum note_rank rank, const struct item *at, const char *fmt, ...)
 {
     struct buf text = { 0 };
-    buf_adds(&text, prefix);
+    va_list ap;
+    va_start(ap, fmt);
     buf_vaddf(&text, fmt, ap);
+    va_end(ap);
     struct compose_note *note = ARENA_NEW(&client.arena, struct compose_note);
-    *note = (struct compose_note){ .rank = NOTE_OTHER, .service = p->current, .at = at, .text = keep_text(&text) };
+    *note = (struct compose_note){ .rank = rank, .service = p->current, .at = at, .text = keep_text(&text) };
 
     const struct compose_note *last = p->last_note;
-    if (last && last->service == note->service && last->at == at && str_eq(last->text, note->text)) return;
+    if (last && last->service == note->service && last->at == at && str_eq(last->text, note->text)) {
+        if (rank != NOTE_OTHER) p->last_note->rank = rank;
+        return;
+    }
     if (last)
         p->last_note->next = note;
     else
         p->notes = note;
     p->last_note = note;
-}
-
-void note_add(struct project *p, const struct item *at, const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    add(p, at, "", fmt, ap);
-    va_end(ap);
-}
-
-void note_action(struct project *p, const struct item *at, const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    add(p, at, "", fmt, ap);
-    va_end(ap);
-    p->last_note->rank = NOTE_ACTION;
 }
 
 /* The entries of a list are new items once it has become a map, so compare their lines. */
@@ -128,23 +115,6 @@ void notes_remove_about(struct project *p, const struct service *s)
         p->last_note = note;
         link = &note->next;
     }
-}
-
-void note_loss(struct project *p, enum note_rank rank, const struct item *at, const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    add(p, at, "", fmt, ap);
-    va_end(ap);
-    p->last_note->rank = rank;
-}
-
-void note_untranslated(struct project *p, const struct item *at, const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    add(p, at, "not translated: ", fmt, ap);
-    va_end(ap);
 }
 
 static const char *advice_for(const struct project *p, struct str path)
@@ -186,9 +156,9 @@ void notes_add_unread(struct project *p, const struct item *parent, struct str p
         }
 
         /* Of a group of options, it is the options that have advice. */
-        struct str path = arena_strf(&client.arena, "%s%s", prefix.p, child->name.p);
+        struct str path = strf("%s%s", prefix.p, child->name.p);
         if (child->is_read || is_listed(path, "volumes.bind volumes.volume"))
-            notes_add_unread(p, child, arena_strf(&client.arena, "%s.", path.p));
+            notes_add_unread(p, child, strf("%s.", path.p));
         else
             report_unread(p, child, path);
     }

@@ -17,7 +17,7 @@ enum {
 
 bool name_ends_in(struct str name, const char *endings)
 {
-    struct str word = arena_strf(&client.arena, "_%.*s", STR_ARG(name));
+    struct str word = strf("_%.*s", STR_ARG(name));
     for (struct str rest = str_c(endings); rest.n;) {
         struct str ending = str_cut(&rest, ' ');
         if (word.n >= ending.n && strncasecmp(word.p + word.n - ending.n, ending.p, ending.n) == 0) return true;

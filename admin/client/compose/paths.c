@@ -27,15 +27,15 @@ const char *path_beside(const struct item *at, struct str path)
     while (str_has_prefix(path, "./") && path.n > 2 && path.p[2] != '/') path = (struct str){ path.p + 2, path.n - 2 };
     while (path.n > 1 && path.p[path.n - 1] == '/') path.n--;
     if (str_has_prefix(path, "/")) return arena_str(&client.arena, path).p;
-    return arena_strf(&client.arena, "%.*s%.*s", STR_ARG(at->scope->directory), STR_ARG(path)).p;
+    return textf("%.*s%.*s", STR_ARG(at->scope->directory), STR_ARG(path));
 }
 
 /* The absolute path of the directory that has this file, with a last slash. Unset if it does not exist. */
 static struct str real_directory_of(const char *path)
 {
     char real[PATH_MAX];
-    if (!realpath(arena_strf(&client.arena, "%.*s.", STR_ARG(directory_of(path))).p, real)) return (struct str){ 0 };
-    return arena_strf(&client.arena, "%s%s", real, strcmp(real, "/") == 0 ? "" : "/");
+    if (!realpath(textf("%.*s.", STR_ARG(directory_of(path))), real)) return (struct str){ 0 };
+    return strf("%s%s", real, strcmp(real, "/") == 0 ? "" : "/");
 }
 
 bool path_is_in_project(const struct project *p, const char *path)
@@ -61,8 +61,7 @@ struct str dockerfile_argument(const struct service *s, const char *instruction)
     if (!directory) return STR("");
 
     struct str text, argument = STR(""), name = own && own->text.p ? own->text : STR("Dockerfile");
-    if (path_read(arena_strf(&client.arena, "%s/%s", directory, name.p).p, MAX_DOCKERFILE_BYTES, &text))
-        return argument;
+    if (path_read(textf("%s/%s", directory, name.p), MAX_DOCKERFILE_BYTES, &text)) return argument;
     while (text.n) {
         struct str line = str_trim(str_cut(&text, '\n')), word = str_cut(&line, ' ');
         if (word.n == strlen(instruction) && strncasecmp(word.p, instruction, word.n) == 0)
@@ -108,7 +107,7 @@ struct str path_in_job_file(const char *path)
 
     const char *start = directory.p;
     if (str_has_prefix(directory, output.p)) start += output.n;
-    return arena_strf(&client.arena, "%s%s", start, path_last_name(str_c(path)).p);
+    return strf("%s%s", start, path_last_name(str_c(path)).p);
 }
 
 const char *path_read(const char *path, uint32_t max_bytes, struct str *ret)

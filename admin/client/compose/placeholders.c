@@ -19,7 +19,7 @@ static struct item *find_placeholders(const struct project *p)
     collect(all, str_c(p->application));
     for (uint32_t i = 0; i < p->hosts.n; i++) collect(all, str_c(p->hosts.v[i]));
     for (uint32_t i = 0; i < p->binds.n; i++)
-        collect(all, arena_strf(&client.arena, "{{%.*s}}", (int)strcspn(p->binds.v[i], "="), p->binds.v[i]));
+        collect(all, strf("{{%.*s}}", (int)strcspn(p->binds.v[i], "="), p->binds.v[i]));
 
     /* No name of an image has braces of its own. */
     for (const struct service *s = p->services; s; s = s->next)

@@ -227,8 +227,8 @@ bool service_listens(const struct project *p, const struct service *s)
 /* The port that a URL of the service without one implies, or 0. */
 static uint16_t scheme_port(const struct service *user, const struct service *s)
 {
-    if (service_mentions_host(user, arena_strf(&client.arena, "http://%s", s->host.p))) return 80;
-    if (service_mentions_host(user, arena_strf(&client.arena, "https://%s", s->host.p))) return 443;
+    if (service_mentions_host(user, strf("http://%s", s->host.p))) return 80;
+    if (service_mentions_host(user, strf("https://%s", s->host.p))) return 443;
     return 0;
 }
 
@@ -300,7 +300,7 @@ static struct str name_of(const struct port_list *list, const struct port *port)
     const struct port *routed = list->v;
     while (routed < port && !routed->is_routed) routed++;
     if (routed->is_routed && routed->container == port->container && !port->is_udp) return STR("http");
-    return arena_strf(&client.arena, "%s%u", protocol, port->container);
+    return strf("%s%u", protocol, port->container);
 }
 
 void write_ports(struct service *s)

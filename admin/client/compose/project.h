@@ -295,18 +295,17 @@ void project_error(struct project *p, const struct item *at, const char *fmt, ..
     __attribute__((format(printf, 3, 4)));
 /* Reports an error unless the item is NULL or of this kind. Returns it, or NULL after an error. */
 struct item *expect(struct project *p, struct item *item, enum item_kind kind);
+/* The text of a note about data begins with what is lost. */
+void note_ranked(struct project *p, enum note_rank rank, const struct item *at, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
 /* Something that works differently, or that the user must do. */
-void note_add(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+#define note_add(p, at, ...) note_ranked(p, NOTE_OTHER, at, __VA_ARGS__)
 /* The same for what an application needs before it runs, which is shown first. */
-void note_action(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+#define note_action(p, at, ...) note_ranked(p, NOTE_ACTION, at, __VA_ARGS__)
 /* Removes the notes about the service's lines. */
 void notes_remove_about(struct project *p, const struct service *s);
-/* A note about data. The text begins with what is lost. */
-void note_loss(struct project *p, enum note_rank rank, const struct item *at, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
 /* Something that the job file lacks. The text says what to do instead. */
-void note_untranslated(struct project *p, const struct item *at, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
+#define note_untranslated(p, at, ...) note_add(p, at, "not translated: " __VA_ARGS__)
 /* Reports the fields in `parent`, at any depth, that have not been read. */
 void notes_add_unread(struct project *p, const struct item *parent, struct str prefix);
 

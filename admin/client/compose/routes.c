@@ -17,7 +17,7 @@ struct route {
 
 static bool is_among(uint16_t number, const char *list)
 {
-    return is_listed(arena_strf(&client.arena, "%u", number), list);
+    return is_listed(strf("%u", number), list);
 }
 
 static bool may_serve_web(const struct port *port)
@@ -61,7 +61,7 @@ const char *host_option_parse(const char *text, struct host_option *ret)
 /* The option's NAME, with its path. */
 static const char *address_of(const struct host_option *option)
 {
-    return arena_strf(&client.arena, "%s%s", option->host.p, option->path.n > 1 ? option->path.p : "").p;
+    return textf("%s%s", option->host.p, option->path.n > 1 ? option->path.p : "");
 }
 
 /* ---------------- the service and its port ---------------- */
@@ -142,7 +142,7 @@ static struct service *find_only_candidate(struct project *p, const struct host_
     if (n == 1 && publishes_web_port(found)) return found;
 
     const char *address = address_of(option), *choices = all_choices(p, address);
-    if (!*choices) choices = arena_strf(&client.arena, "--host SERVICE:PORT=%s", address).p;
+    if (!*choices) choices = textf("--host SERVICE:PORT=%s", address);
     project_error(p, item_find(p->root, STR("services")), "%s, so name the one that becomes public: %s",
                   n > 1 ? "several services could be meant" : "no service publishes a web port on all addresses",
                   choices);
@@ -218,8 +218,7 @@ static void note_unpublished_port(struct project *p, const struct service *s, co
     }
 
     const char *route = "";
-    if (may_serve_web(port))
-        route = arena_strf(&client.arena, "for HTTP, add --host %s:%u=NAME; ", name, port->container).p;
+    if (may_serve_web(port)) route = textf("for HTTP, add --host %s:%u=NAME; ", name, port->container);
     note_add(p, port->at, "port %u of %s is no longer published; %sfor a fixed port, add \"host\" to ports.%s",
              port->host ? port->host : port->container, name, route, port->name.p);
 }

@@ -39,7 +39,7 @@ static struct str integer_text(const char *text)
 
     /* Only a number without a sign may use the highest bit. */
     if (has_sign && value > (unsigned long long)INT64_MAX + is_negative) return (struct str){ 0 };
-    return arena_strf(&client.arena, "%s%llu", is_negative && value ? "-" : "", value);
+    return strf("%s%llu", is_negative && value ? "-" : "", value);
 }
 
 /* The fewest digits that give the same number, with an exponent from a million on. Unset unless it is a number. */
@@ -51,15 +51,15 @@ static struct str float_text(const char *text)
     if (text[strspn(text, DIGITS "+-.eE")] || end == text || *end || !isfinite(value)) return (struct str){ 0 };
 
     int decimals = 0;
-    struct str shortest = arena_strf(&client.arena, "%.0e", value);
+    struct str shortest = strf("%.0e", value);
     while (strtod(shortest.p, NULL) != value) {
         assert(decimals < DBL_DECIMAL_DIG);
-        shortest = arena_strf(&client.arena, "%.*e", ++decimals, value);
+        shortest = strf("%.*e", ++decimals, value);
     }
 
     int exponent = (int)strtol(strchr(shortest.p, 'e') + 1, NULL, 10);
     if (exponent < LEAST_PLAIN_EXPONENT || exponent > MOST_PLAIN_EXPONENT) return shortest;
-    return arena_strf(&client.arena, "%.*f", decimals > exponent ? decimals - exponent : 0, value);
+    return strf("%.*f", decimals > exponent ? decimals - exponent : 0, value);
 }
 
 /* Unset unless Compose takes it for a number. */

@@ -154,7 +154,7 @@ bool service_rename(struct project *p, struct service *s, struct str name)
 
     s->host = name;
     s->job_name = job_name;
-    item_set_text(s->job, "job", arena_strf(&client.arena, "%s/%s", p->key.p, job_name.p))->comment =
+    item_set_text(s->job, "job", strf("%s/%s", p->key.p, job_name.p))->comment =
         "the name by which the other services call it";
     return true;
 }
@@ -235,7 +235,7 @@ static void translate_alone(struct project *p, struct service *s)
         item_field(s->job, arena_str(&client.arena, str_cut(&rest, ' ')), ITEM_NULL);
 
     name_job(p, s);
-    item_set_text(s->job, "job", arena_strf(&client.arena, "%s/%s", p->key.p, s->job_name.p));
+    item_set_text(s->job, "job", strf("%s/%s", p->key.p, s->job_name.p));
     translate_settings(p, s);
     translate_variables(p, s);
     translate_commands(p, s);

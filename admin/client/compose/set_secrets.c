@@ -13,7 +13,7 @@ static bool is_stored(const struct api_secrets_result *stored, struct str name)
 static struct str bytes_of(const struct compose_secret *secret)
 {
     /* The scheduler removes one line ending. */
-    if (secret->value.p) return arena_strf(&client.arena, "%s\n", secret->value.p);
+    if (secret->value.p) return strf("%s\n", secret->value.p);
     if (!secret->path) return (struct str){ 0 };
 
     struct str bytes;
@@ -74,7 +74,7 @@ enum status project_set_secrets(struct project *p)
 {
     struct job_key owner;
     struct buf why = { 0 };
-    if (!parse_job_key(arena_strf(&client.arena, "%s/any", p->bound_key.p).p, &owner, &why))
+    if (!parse_job_key(textf("%s/any", p->bound_key.p), &owner, &why))
         return fail(STATUS_USAGE, "%s", keep_text(&why).p);
 
     struct cluster *c = NULL;

@@ -42,7 +42,7 @@ double duration_of(struct project *p, const struct item *item)
 
 void job_set_duration(struct item *map, const char *name, double secs)
 {
-    item_set_text(map, name, arena_strf(&client.arena, "%.15gs", ceil(secs * 1000 - 1e-6) / 1000));
+    item_set_text(map, name, strf("%.15gs", ceil(secs * 1000 - 1e-6) / 1000));
 }
 
 /* 0 for NULL. */
@@ -65,9 +65,8 @@ static double cpus_of(struct project *p, const struct item *item)
 
 static struct item *set_size(struct item *map, const char *name, double megabytes)
 {
-    if (fmod(megabytes, 1024) == 0)
-        return item_set_text(map, name, arena_strf(&client.arena, "%.0f GB", megabytes / 1024));
-    return item_set_text(map, name, arena_strf(&client.arena, "%.0f MB", megabytes));
+    if (fmod(megabytes, 1024) == 0) return item_set_text(map, name, strf("%.0f GB", megabytes / 1024));
+    return item_set_text(map, name, strf("%.0f MB", megabytes));
 }
 
 /* Compose has two spellings for some settings. */
@@ -84,7 +83,7 @@ static void translate_image(struct project *p, struct service *s)
     if (!image && !build) project_error(p, s->from, "service \"%s\" must have \"image\" or \"build\"", s->from->name.p);
 
     /* `docker compose build` gives an image this name. */
-    struct str name = arena_strf(&client.arena, "%s-%s", p->name.p, s->job_name.p);
+    struct str name = strf("%s-%s", p->name.p, s->job_name.p);
     if (image) name = text_of(p, image);
     if (image && (!name.n || strpbrk(name.p, " \t\n")))
         project_error(p, image, "\"image\" must be the name of an image");
@@ -253,7 +252,7 @@ void job_add_parameter(struct project *p, struct service *s, const struct item *
                     "by default, a server refuses a job with this \"%s\"; remove it from \"docker.parameters\", or "
                     "add it to the scheduler's -allowed_docker_parameters",
                     name);
-    item_add_element(parameters, ITEM_TEXT, arena_strf(&client.arena, "%s=%.*s", name, STR_ARG(value)));
+    item_add_element(parameters, ITEM_TEXT, strf("%s=%.*s", name, STR_ARG(value)));
 }
 
 enum parameter_form {
@@ -292,7 +291,7 @@ static const struct {
 static struct str pair_value(struct project *p, const struct item *field)
 {
     const struct item *soft = item_take(field, "soft"), *hard = item_take(field, "hard");
-    if (soft && hard) return arena_strf(&client.arena, "%s:%s", text_of(p, soft).p, text_of(p, hard).p);
+    if (soft && hard) return strf("%s:%s", text_of(p, soft).p, text_of(p, hard).p);
     return text_of(p, field);
 }
 
@@ -304,8 +303,7 @@ static void add_pairs(struct project *p, struct service *s, struct item *pairs, 
 
         /* In a list of hosts, "name:address" has no equals sign and is complete. */
         struct str value = pair->name;
-        if (pair->kind != ITEM_NULL)
-            value = arena_strf(&client.arena, "%s%c%s", pair->name.p, separator, pair_value(p, pair).p);
+        if (pair->kind != ITEM_NULL) value = strf("%s%c%s", pair->name.p, separator, pair_value(p, pair).p);
         job_add_parameter(p, s, pair, option, value);
     }
 }

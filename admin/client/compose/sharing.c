@@ -21,7 +21,7 @@ static void copy_mounts(struct service *s, const struct service *donor, bool is_
     for (struct mount *m = donor->mounts; m < donor->mounts + donor->n_mounts; m++) {
         if (m->kind == MOUNT_TMPFS || has_mount_at(s, m->target)) continue;
         if (m->kind == MOUNT_ANONYMOUS && !m->storage.n)
-            m->storage = m->source = arena_strf(&client.arena, "%s%s", donor->from->name.p, m->target.p);
+            m->storage = m->source = strf("%s%s", donor->from->name.p, m->target.p);
         all[s->n_mounts] = *m;
         all[s->n_mounts++].is_read_only |= is_read_only;
     }
@@ -44,10 +44,10 @@ void inherit_mounts(struct project *p, struct service *s)
         struct str whole = text_of(p, entry), mode = whole;
         const struct service *donor = find_donor(p, str_cut(&mode, ':'));
         if (!donor) {
-            note_loss(p, NOTE_LOSS, entry,
-                      "the data of %s is no longer shared, and writes there are lost: jobs have no "
-                      "volumes_from; " SHARING_ADVICE,
-                      whole.p);
+            note_ranked(p, NOTE_LOSS, entry,
+                        "the data of %s is no longer shared, and writes there are lost: jobs have no "
+                        "volumes_from; " SHARING_ADVICE,
+                        whole.p);
             continue;
         }
 
@@ -104,7 +104,7 @@ bool share_mount(struct project *p, struct service *s, struct mount *m)
     struct str name = shared_name(p, m);
     if (item_find(storage, name) || item_count(storage) == LIMIT_TASK_DATA_MOUNTS) return false;
 
-    item_set_text(storage, name.p, arena_strf(&client.arena, "%s%s", m->target.p, m->is_read_only ? ":ro" : ""));
+    item_set_text(storage, name.p, strf("%s%s", m->target.p, m->is_read_only ? ":ro" : ""));
     storage->comment = STARTS_EMPTY "; is backed up each night";
     m->fate = FATE_STORAGE;
     return true;

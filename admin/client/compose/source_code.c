@@ -25,7 +25,7 @@ static bool has_file(const char *directory, const char *extensions, unsigned dep
         if (e->d_name[0] == '.') continue;
         found = dot && is_listed(str_c(dot), extensions);
         if (!found && e->d_type != DT_REG)
-            found = has_file(arena_strf(&client.arena, "%s/%s", directory, e->d_name).p, extensions, depth + 1, budget);
+            found = has_file(textf("%s/%s", directory, e->d_name), extensions, depth + 1, budget);
     }
     closedir(entries);
     return found;

@@ -33,7 +33,7 @@ static void set_template(struct service *s, struct str name, struct str template
 
 static void set_secret(struct service *s, struct str name, struct compose_secret *secret)
 {
-    set_template(s, name, arena_strf(&client.arena, "%%secret:%s%%", secret_use(secret).p));
+    set_template(s, name, strf("%%secret:%s%%", secret_use(secret).p));
 }
 
 /* For the variables with which the usual images turn their passwords off. */

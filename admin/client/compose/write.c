@@ -188,7 +188,7 @@ static void add_entry(struct buf *out, const struct item *item, unsigned indent)
 
 static struct str note_text(const struct compose_note *note, struct str path)
 {
-    return printable(arena_strf(&client.arena, "%s:%u: %s", path.p, note->at->line, note->text.p));
+    return printable(strf("%s:%u: %s", path.p, note->at->line, note->text.p));
 }
 
 static void add_comment_lines(struct buf *out, struct str text)
@@ -212,7 +212,7 @@ static void add_notes(struct buf *out, const struct project *p, const struct ser
 
 static void add_path(struct buf *out, const char *path)
 {
-    struct str word = printable(arena_strf(&client.arena, "%s%s", path[0] == '-' && path[1] ? "./" : "", path));
+    struct str word = printable(strf("%s%s", path[0] == '-' && path[1] ? "./" : "", path));
     buf_addc(out, ' ');
     add_shell_text(out, word);
 }
@@ -223,7 +223,7 @@ struct str secret_command(const struct project *p, const struct compose_secret *
     struct buf command = { 0 };
     if (secret->value.p) {
         buf_adds(&command, "aurora job import --application ");
-        add_shell_text(&command, arena_strf(&client.arena, "%s/%s", p->bound_key.p, p->application));
+        add_shell_text(&command, strf("%s/%s", p->bound_key.p, p->application));
         buf_addf(&command, " --print-secret %s", secret->name.p);
         if (p->hides_passwords) buf_adds(&command, " --hide-passwords");
         for (uint32_t i = 0; i < p->paths.n; i++) {
@@ -274,7 +274,7 @@ static void add_head_of_application(struct buf *out, const struct project *p)
     /* Only the keys of the jobs name the cluster. */
     struct str role = path_last_name((struct str){ p->key.p, p->key.n - p->environment.n });
     buf_adds(out, "application: ");
-    add_string(out, arena_strf(&client.arena, "%s/%s/%s", role.p, p->environment.p, p->application));
+    add_string(out, strf("%s/%s/%s", role.p, p->environment.p, p->application));
     buf_adds(out, "\njobs:");
 }
 

@@ -3,7 +3,6 @@
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/consent.h"
 #include "admin/client/lib/output.h"
-#include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
 #include "core/thrift/job_key.h"
 

@@ -83,8 +83,7 @@ static enum status preview(struct cluster *c, const struct api_destroy_applicati
     if (o.dry_run) return STATUS_OK;
 
     if (!user_can_be_asked()) return fail(STATUS_USAGE, "Nothing was changed. Without a terminal, give --yes.");
-    const char *question =
-        arena_strf(&client.arena, "Destroy %s%s?", name_text(), o.with_data ? ", with its data" : "").p;
+    const char *question = textf("Destroy %s%s?", name_text(), o.with_data ? ", with its data" : "");
     return user_agrees(question) ? STATUS_OK : fail(STATUS_FAILED, "Nothing was changed.");
 }
 
@@ -125,7 +124,7 @@ static enum status await_end(struct cluster *c, const struct api_destruction *pl
 
 static bool is_among(const struct api_job_key *key, const struct str *names, uint32_t n)
 {
-    return str_eq(key->environment, o.key.job.environment) && names_have(names, n, key->name);
+    return str_eq(key->environment, o.key.job.environment) && strs_contain(names, n, key->name);
 }
 
 static bool has_files_left(const struct api_volumes_result *all, const struct api_environment_data *deleted)

@@ -54,7 +54,7 @@ static enum status list_services(struct cluster *c, const struct api_application
     const struct api_release *r = result->release;
     *ret = (struct key_list){ .v = ARENA_ARRAY(&client.arena, struct job_key, r->n_jobs + app->n_job_names) };
     for (uint32_t i = 0; i < r->n_jobs && !st; i++)
-        if (names_have(app->job_names, app->n_job_names, r->jobs[i].key->name)) st = consider(c, r->jobs[i].key, ret);
+        if (strs_contain(app->job_names, app->n_job_names, r->jobs[i].key->name)) st = consider(c, r->jobs[i].key, ret);
     for (uint32_t i = 0; i < app->n_job_names && !st; i++)
         if (!has_job(r, app->job_names[i]))
             st = consider(c, &(struct api_job_key){ app->key->role, app->key->environment, app->job_names[i] }, ret);

@@ -54,7 +54,7 @@ static void note_listed_port(const struct api_job_endpoints_result *r, struct ba
 /* Agents choose their own names, which must not become directives of the load balancer. */
 static bool is_host_name(struct str host)
 {
-    return host.n && strspn(host.p, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:") == host.n;
+    return str_is_alnum_or(host, ".-_:");
 }
 
 struct rendering {

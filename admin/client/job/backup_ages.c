@@ -16,27 +16,24 @@ static const char *item_name(const struct cluster *c, const struct api_offsite_i
 static const char *remark_on(const struct api_offsite_status *status, const struct api_offsite_item *item)
 {
     if (status->read_only) return "; the scheduler has -offsite_read_only";
-    if (item->error.p) return arena_strf(&client.arena, "; the last attempt has failed: %s", one_line(item->error)).p;
-    if (item->verify_error.p)
-        return arena_strf(&client.arena, "; it could not be read back: %s", one_line(item->verify_error)).p;
+    if (item->error.p) return textf("; the last attempt has failed: %s", one_line(item->error));
+    if (item->verify_error.p) return textf("; it could not be read back: %s", one_line(item->verify_error));
     if (item->pending) return "; a backup is in progress";
     return item->scheduled ? "" : "; its job has no \"data.backup\"";
 }
 
 static const char *load_text(const struct api_offsite_item *item)
 {
-    struct arena *a = &client.arena;
     if (!item->dump) return "";
 
     const char *text = ", and no restore of it has been rehearsed";
     long long secs = (item->load_duration_ms + 999) / 1000;
     if (item->has_loaded_ms)
-        text = arena_strf(a, ", loaded %s ago in %lld%s", age_text(item->loaded_ms),
-                          secs < 120 ? secs : (secs + 30) / 60, secs < 120 ? "s" : "m")
-                   .p;
-    if (item->load_error.p) return arena_strf(a, "%s; its dump does not load: %s", text, one_line(item->load_error)).p;
+        text = textf(", loaded %s ago in %lld%s", age_text(item->loaded_ms), secs < 120 ? secs : (secs + 30) / 60,
+                     secs < 120 ? "s" : "m");
+    if (item->load_error.p) return textf("%s; its dump does not load: %s", text, one_line(item->load_error));
     if (item->load_skipped.p)
-        return arena_strf(a, "%s; the last rehearsal was skipped: %s", text, one_line(item->load_skipped)).p;
+        return textf("%s; the last rehearsal was skipped: %s", text, one_line(item->load_skipped));
     return text;
 }
 
@@ -44,10 +41,8 @@ static const char *describe_item(const struct cluster *c, const struct api_offsi
                                  const struct api_offsite_item *item)
 {
     const char *name = item_name(c, item), *remark = remark_on(status, item);
-    if (!item->has_copied_ms) return arena_strf(&client.arena, "%s has no backup%s.", name, remark).p;
-    return arena_strf(&client.arena, "%s was backed up %s ago%s%s.", name, age_text(item->copied_ms), load_text(item),
-                      remark)
-        .p;
+    if (!item->has_copied_ms) return textf("%s has no backup%s.", name, remark);
+    return textf("%s was backed up %s ago%s%s.", name, age_text(item->copied_ms), load_text(item), remark);
 }
 
 /* A list of data, of which the first few are named. */
@@ -68,9 +63,7 @@ static const char *sentence_of(struct names *names, const char *beginning)
 {
     if (!names->n) return NULL;
     if (names->n > MOST_NAMED) buf_addf(&names->text, " and %u more", names->n - MOST_NAMED);
-    return arena_strf(&client.arena, "%s, there is no backup of %s.", beginning,
-                      buf_take(&names->text, &client.arena).p + 2)
-        .p;
+    return textf("%s, there is no backup of %s.", beginning, buf_take(&names->text, &client.arena).p + 2);
 }
 
 /* For a cluster without off-site copies. NULL if there is no data. */

@@ -24,8 +24,7 @@ static bool parse_kinds(const char *text, void *to, struct buf *why)
     for (const char *p = text; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL) {
         struct str s = { p, (uint32_t)strcspn(p, ",") };
         if (is_listed(s, KINDS)) continue;
-        buf_addf(why, "unknown kind '%.*s': choose from " KINDS, STR_ARG(s));
-        return false;
+        return parse_error(why, "unknown kind '%.*s': choose from " KINDS, STR_ARG(s));
     }
     return parse_text(text, to, why);
 }
@@ -77,7 +76,7 @@ static void print_event(struct str kind, const struct node *e)
     if (update.n) buf_addf(&out, " in update %.*s", STR_ARG(update));
     if (message.n) buf_addf(&out, ": %.*s", STR_ARG(message));
     struct buf line = { 0 };
-    add_one_line(&line, (struct str){ buf_cstr(&out), (uint32_t)out.len });
+    add_one_line(&line, buf_str(&out));
     print_buf(&line);
     buf_release(&out);
     buf_release(&subject);
@@ -130,13 +129,13 @@ static const char *path_for(const struct stream *s)
     buf_adds(&out, "/api/v1/events");
     if (o.kinds) add_param(&out, "kind", o.kinds);
     if (p->single)
-        add_param(&out, "job", arena_strf(&client.arena, "%s/%s/%s", p->role, p->environment, p->name).p);
+        add_param(&out, "job", textf("%s/%s/%s", p->role, p->environment, p->name));
     else if (!strpbrk(p->role, "*?["))
         add_param(&out, "role", p->role);
     if (*s->events.last_id)
         add_param(&out, "lastEventId", s->events.last_id);
     else if (o.recent > 0)
-        add_param(&out, "recent", arena_strf(&client.arena, "%d", o.recent).p);
+        add_param(&out, "recent", textf("%d", o.recent));
     return buf_take(&out, &client.arena).p;
 }
 

@@ -47,7 +47,7 @@ void file_track_jobs(const char *path, struct job_set *set)
     struct api_job_source *now = ARENA_NEW(&client.arena, struct api_job_source);
     struct buf name = { 0 };
     url_encode(str_c(slash ? slash + 1 : path), &name); /* it need not be UTF-8 */
-    now->file = arena_strf(&client.arena, "%.*s", LIMIT_SOURCE_NAME_BYTES, buf_cstr(&name));
+    now->file = strf("%.*s", LIMIT_SOURCE_NAME_BYTES, buf_cstr(&name));
     buf_release(&name);
     THRIFT_SET(now, jobs, ARENA_ARRAY(&client.arena, struct api_job_key, LIMIT_SOURCE_JOBS));
 

@@ -33,11 +33,6 @@ static ssize_t reject(struct import_input *in, const char *problem)
     return -1;
 }
 
-static bool contains(const struct buf *bytes, const char *text)
-{
-    return bytes->len && memmem(bytes->data, bytes->len, text, strlen(text));
-}
-
 /* ---------------- gzip ---------------- */
 
 /* Appends to the unread raw input. */
@@ -132,7 +127,7 @@ static bool is_text(const struct buf *head)
 }
 
 /* NULL if it is no foreign dump. */
-static const struct foreign_format *recognize(const struct buf *head)
+static const struct foreign_format *recognize(struct buf *head)
 {
     enum { FIRST_FILE_AT = 512 }; /* in a tar archive */
     if (has_at(head, 0, archive_format.sign)) return &archive_format;
@@ -140,7 +135,7 @@ static const struct foreign_format *recognize(const struct buf *head)
     if (!is_text(head) || dump_begins(head->data, head->len) || dump_is_converted(head->data, head->len)) return NULL;
 
     const struct foreign_format *format = text_formats;
-    while (!contains(head, format->sign)) format++;
+    while (!str_contains(buf_str(head), format->sign)) format++;
     return format;
 }
 
@@ -161,7 +156,7 @@ bool import_input_open(struct import_input *in, int fd)
     if (!in->foreign) return true;
 
     /* A terminal has changed every line break, also those in the rows. */
-    if (in->foreign->end && contains(&in->pending, "--\r\n")) {
+    if (in->foreign->end && str_contains(buf_str(&in->pending), "--\r\n")) {
         in->problem = "the dump has CRLF line endings; make it without a terminal, as with 'docker compose exec -T'";
         return false;
     }
@@ -200,7 +195,7 @@ ssize_t import_input_read(void *input, void *bytes, size_t n)
     }
 
     /* Only a whole dump gets the frame's tail, without which nothing is loaded. */
-    if (in->foreign->end && !contains(&in->last, in->foreign->end))
+    if (in->foreign->end && !str_contains(buf_str(&in->last), in->foreign->end))
         return reject(in, "the dump is truncated, or was appended to: its last lines do not say that it is complete");
     char tail[DUMP_TAIL_BYTES + 1];
     dump_sum_make_tail(&in->sum, tail);

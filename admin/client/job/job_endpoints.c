@@ -110,8 +110,7 @@ static enum status publish(struct watcher *w, const struct api_job_endpoints_res
         if (!r->n_endpoints) warn("%s has no available instances.", o.key.text);
         st = emit(&text);
         w->has_published = !st;
-        buf_reset(&w->published);
-        buf_adds(&w->published, buf_cstr(&text));
+        buf_set(&w->published, str_c(buf_cstr(&text)));
     }
     buf_release(&text);
     buf_release(&problem);
@@ -238,8 +237,8 @@ static enum status list_endpoints(struct cluster *c)
                            o.style.name);
 
     const char *job = job_key_text(&o.key.job, &client.arena).p;
-    w.read_path = arena_strf(&client.arena, "/api/v1/getJobEndpoints?job=%s", job).p;
-    w.events_path = arena_strf(&client.arena, "/api/v1/events?kind=task&job=%s", job).p;
+    w.read_path = textf("/api/v1/getJobEndpoints?job=%s", job);
+    w.events_path = textf("/api/v1/events?kind=task&job=%s", job);
 
     /* Errors in the first round are mistakes in the command line. Later ones are retried. */
     enum status st = publish_once(&w);

@@ -45,7 +45,7 @@ static const char *availability_text(const struct api_job_status_result *s)
 {
     /* Between its runs, a job lacks no instance. */
     if (!s->is_service && !s->active) return "-";
-    return arena_strf(&client.arena, "%d/%d", s->available, s->wanted).p;
+    return textf("%d/%d", s->available, s->wanted);
 }
 
 static void add_row(struct listing *l, const char *job, const struct api_job_status_result *s)

@@ -71,7 +71,7 @@ static enum status rebalance(struct outcome *job, bool *ret_has_moved)
 static struct str summary_of(const struct outcome *job)
 {
     if (!job->moved) return job->plan.summary;
-    return arena_strf(&client.arena, "%s moved.", plural((uint64_t)job->moved, "instance"));
+    return strf("%s moved.", plural((uint64_t)job->moved, "instance"));
 }
 
 static void write_outcome(struct buf *out, const struct outcome *job)

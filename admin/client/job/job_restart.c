@@ -38,7 +38,7 @@ static struct {
 static const char *as_seconds(const char *text)
 {
     int64_t seconds;
-    return duration_read(str_c(text), &seconds) ? arena_strf(&client.arena, "%lld", (long long)seconds).p : text;
+    return duration_read(str_c(text), &seconds) ? textf("%lld", (long long)seconds) : text;
 }
 
 static bool parse_batch_size(const char *text, void *to, struct buf *why)

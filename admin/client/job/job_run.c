@@ -153,11 +153,9 @@ static enum status read_jobs(struct job_set *set)
 static const char *capacity_text(const struct api_placement_plan *place)
 {
     const char *needed = plural((uint64_t)place->needed, "instance");
-    if (!place->has_placeable_with_secrets)
-        return arena_strf(&client.arena, "capacity for %d of %s", place->placeable, needed).p;
-    return arena_strf(&client.arena, "capacity for %d of %s, but none can start without its secrets",
-                      place->placeable_with_secrets, needed)
-        .p;
+    if (!place->has_placeable_with_secrets) return textf("capacity for %d of %s", place->placeable, needed);
+    return textf("capacity for %d of %s, but none can start without its secrets", place->placeable_with_secrets,
+                 needed);
 }
 
 static void print_amount(const char *label, const struct api_resource_aggregate *amount)

@@ -225,8 +225,7 @@ enum status job_set_plan(struct job_set *set, bool waits)
 
     /* The scheduler sees one job at a time, and may take it for a renamed one. No job of the same file is replaced. */
     for (const struct set_job *j = set->v; j < set->v + set->n; j++)
-        rpc_skip_warnings_with(
-            arena_strf(&client.arena, "If it replaces %s,", job_key_text(&j->key.job, &client.arena).p).p);
+        rpc_skip_warnings_with(textf("If it replaces %s,", job_key_text(&j->key.job, &client.arena).p));
 
     for (struct set_job *j = set->v; j < set->v + set->n; j++) {
         enum status st = j->plan ? STATUS_OK : plan_cluster(set, j, waits);

@@ -3,11 +3,8 @@
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/lib/output.h"
-#include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
 #include "core/thrift/job_options.h"
-
-#include <stdio.h>
 
 /* ---- inspect ---- */
 

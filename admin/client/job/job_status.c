@@ -118,7 +118,7 @@ static const char *message_text(struct str message)
     if (!message.p) return "";
     const char *at = strstr(message.p, anonymous);
     if (!at) return message.p;
-    return arena_strf(&client.arena, "%.*s by a user%s", (int)(at - message.p), message.p, at + strlen(anonymous)).p;
+    return textf("%.*s by a user%s", (int)(at - message.p), message.p, at + strlen(anonymous));
 }
 
 static const char *message_of(const struct api_scheduled_task *t, reasons all)
@@ -132,7 +132,7 @@ static const char *message_of(const struct api_scheduled_task *t, reasons all)
 static void add_row(struct table_out *table, const struct api_scheduled_task *t, reasons all)
 {
     const struct api_assigned_task *a = t->assigned_task;
-    table_row(table, arena_strf(&client.arena, "%d", a->instance_id).p, enum_text(&api_schedule_status_enum, t->status),
+    table_row(table, textf("%d", a->instance_id), enum_text(&api_schedule_status_enum, t->status),
               age_text(task_last_event(t)->timestamp), a->slave_host.p ? a->slave_host.p : "-", message_of(t, all),
               NULL);
 }
@@ -175,7 +175,7 @@ static void add_instance_row(struct table_out *table, const struct api_instance_
 
 static bool has_older_secret(const struct api_instance_status *i, struct str name)
 {
-    return names_have(i->older_secrets, i->n_older_secrets, name);
+    return strs_contain(i->older_secrets, i->n_older_secrets, name);
 }
 
 /* Adds nothing unless `first` is the first of these instances, so that each secret gets one line. */
@@ -256,7 +256,7 @@ static void print_tasks(const struct found_job *job, const struct tasks *l, cons
 
 static const char *pattern_text(void)
 {
-    return arena_strf(&client.arena, "%s/%s/%s/%s", pattern.cluster, pattern.role, pattern.environment, pattern.name).p;
+    return textf("%s/%s/%s/%s", pattern.cluster, pattern.role, pattern.environment, pattern.name);
 }
 
 /* Both arguments are NULL if the job is unknown. */

@@ -44,9 +44,7 @@ static enum status abort_update(struct cluster *c, const struct job_key *job)
     enum status st = rpc_wait_ready(c);
     if (!st) st = update_find_active(c, &job->job, &update);
     if (st || !update) return st;
-    if (!aborts_update &&
-        !user_agrees(arena_strf(&client.arena, "%s is being updated. Abort the update?", job->text).p))
-        return STATUS_OK;
+    if (!aborts_update && !user_agrees(textf("%s is being updated. Abort the update?", job->text))) return STATUS_OK;
 
     struct api_abort_job_update_args args = { update, STR("The job is being stopped") };
     return rpc_do(c, API_METHOD_ABORT_JOB_UPDATE, &args, RPC_ONCE);

@@ -1,8 +1,6 @@
 /* aurora job usage */
-#include "admin/client/job/release.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
-#include "admin/client/lib/tasks.h"
 #include "admin/client/lib/times.h"
 #include "admin/client/lib/typos.h"
 #include "admin/client/verbs.h"
@@ -22,10 +20,7 @@ static bool parse_since(const char *text, void *to, struct buf *why)
 {
     struct time_span span;
     if (!time_read(text, time_now_ms(), TIME_AGO, &span, why)) return false;
-    if (span.first_ms > time_now_ms()) {
-        buf_adds(why, "must not be in the future");
-        return false;
-    }
+    if (span.first_ms > time_now_ms()) return parse_error(why, "must not be in the future");
     THRIFT_SET((struct api_get_job_usage_history_args *)to, since_ms, span.first_ms);
     return true;
 }
@@ -54,7 +49,7 @@ static const struct option options[] = {
 
 static const char *minute_text(int64_t ms)
 {
-    return arena_strf(&client.arena, "%.16s", time_text(ms)).p;
+    return textf("%.16s", time_text(ms));
 }
 
 /* The limit that `task top` shows, if the scheduler knows it. */
@@ -82,8 +77,8 @@ static void add_row(struct table_out *table, const char *first, const struct api
 
 static const char *notes_text(const struct api_usage_row *r)
 {
-    struct str notes = arena_strf(&client.arena, "%s%s%s%s", r->releases ? ", release" : "", r->dumps ? ", dump" : "",
-                                  r->problem.n ? ", " : "", one_line(r->problem));
+    struct str notes = strf("%s%s%s%s", r->releases ? ", release" : "", r->dumps ? ", dump" : "",
+                            r->problem.n ? ", " : "", one_line(r->problem));
     return notes.n ? notes.p + strlen(", ") : "-";
 }
 
@@ -190,7 +185,7 @@ static struct api_job_key literal_parts(void)
 /* Without an application, the pattern selects. */
 static bool is_selected(const struct api_application *app, const struct api_job_key *job)
 {
-    return app ? names_have(app->job_names, app->n_job_names, job->name) : job_pattern_fits(&pattern, job);
+    return app ? strs_contain(app->job_names, app->n_job_names, job->name) : job_pattern_fits(&pattern, job);
 }
 
 static enum status fetch(struct cluster *c, const struct api_application *app, struct api_job_usage_history_result *h)

@@ -52,7 +52,7 @@ enum status last_look(struct deployed_job *jobs, uint32_t n, bool waits)
         if (st || wait_elapsed_ms(&w) < next_report_ms) continue;
         next_report_ms = wait_elapsed_ms(&w) + REPORT_MS;
         diagnosis_report_wait(undecided->rollout.cluster, undecided->rollout.key,
-                              arena_strf(&client.arena, "%s to stay available", undecided->rollout.key->text).p);
+                              textf("%s to stay available", undecided->rollout.key->text));
     }
 
     /* The time is up, or the command has failed anyway. */

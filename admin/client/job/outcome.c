@@ -43,7 +43,7 @@ enum status outcome_ask(struct cluster *c, struct outcome_question q, struct are
 enum status outcome_await(struct cluster *c, const struct api_job_key *job, struct str *ret_why)
 {
     struct job_key key = { .job = *job };
-    const char *awaited = arena_strf(&client.arena, "%s to work", job_key_text(job, &client.arena).p).p;
+    const char *awaited = textf("%s to work", job_key_text(job, &client.arena).p);
     enum api_service_outcome outcome = API_SERVICE_OUTCOME_UNDECIDED;
     enum status st = STATUS_OK;
     *ret_why = (struct str){ 0 };

@@ -15,8 +15,8 @@ static const struct option options[] = {
 static void add_row(struct table_out *t, const char *what, const struct api_resource_aggregate *a)
 {
     struct api_resource sum = resources_sum(a);
-    table_row(t, what, arena_strf(&client.arena, "%.10g", sum.num_cpus).p, size_text(sum.ram_mb),
-              size_text(sum.disk_mb), arena_strf(&client.arena, "%.10g", (double)sum.num_gpus).p, NULL);
+    table_row(t, what, textf("%.10g", sum.num_cpus), size_text(sum.ram_mb), size_text(sum.disk_mb),
+              textf("%.10g", (double)sum.num_gpus), NULL);
 }
 
 static enum status run(struct cluster *c)

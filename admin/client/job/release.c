@@ -1,7 +1,6 @@
 #include "admin/client/job/release.h"
 
 #include "admin/client/job/outcome.h"
-#include "admin/client/job/rollout.h"
 #include "admin/client/lib/consent.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
@@ -39,8 +38,7 @@ const char *enum_words(const struct tenum *e, int32_t value)
 const char *addresses_text(const struct str *addresses, uint32_t n)
 {
     const char *text = "";
-    for (uint32_t i = 0; i < n; i++)
-        text = arena_strf(&client.arena, "%s%s%s", text, i ? " " : "", one_line(addresses[i])).p;
+    for (uint32_t i = 0; i < n; i++) text = textf("%s%s%s", text, i ? " " : "", one_line(addresses[i]));
     return text;
 }
 
@@ -132,8 +130,7 @@ static void show_wait(struct follower *f, const struct api_release *r, struct ar
 {
     if (!r->waiting_for.n) return;
     if (!str_eq(r->waiting_for, str_c(buf_cstr(&f->wait)))) {
-        buf_reset(&f->wait);
-        buf_add_str(&f->wait, r->waiting_for);
+        buf_set(&f->wait, r->waiting_for);
         f->wait_ms = client_now_ms();
         f->has_shown_wait = false;
     }

@@ -74,7 +74,7 @@ static void print_step(const char **last, const struct api_job_update_details *d
     if (!p.backwards && (!p.done || p.done == p.total)) return;
 
     const char *text = "Rolling back.";
-    if (!p.backwards) text = arena_strf(&client.arena, "%u of %s updated.", p.done, plural(p.total, "instance")).p;
+    if (!p.backwards) text = textf("%u of %s updated.", p.done, plural(p.total, "instance"));
     if (*last && strcmp(*last, text) == 0) return;
     *last = text;
     printf("%s\n", text);
@@ -225,7 +225,7 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
 enum status rollout_report_late_failure(const struct rollout *r, const struct api_job_status_result *status)
 {
     struct outcome o = { .failed = true, .status = status };
-    o.message = arena_strf(&client.arena, "%s has not stayed available. %.*s", r->key->text, STR_ARG(status->reason)).p;
+    o.message = textf("%s has not stayed available. %.*s", r->key->text, STR_ARG(status->reason));
     if (status->reason_code != API_JOB_REASON_UNHEALTHY) o.exit = status->last_failure;
     buf_reset(&r->result->json);
     return print_outcome(r, &o);
@@ -244,8 +244,7 @@ static bool wait_is_worth_a_line(const struct api_job_status_result *s)
 
     struct str cause = s->update_waiting_for.n ? s->update_waiting_for : s->summary;
     if (!str_eq(cause, str_c(buf_cstr(&progress.wait)))) {
-        buf_reset(&progress.wait);
-        buf_addf(&progress.wait, "%.*s", STR_ARG(cause));
+        buf_set(&progress.wait, cause);
         progress.wait_ms = client_now_ms();
     }
     int64_t waited_ms = client_real_time(client_now_ms() - progress.wait_ms);

@@ -14,8 +14,8 @@ static const char *key_text(const struct api_job_key *key)
 
 static const char *note_of(const struct api_route_status *r)
 {
-    if (r->served_by) return arena_strf(&client.arena, "served by %s", key_text(r->served_by)).p;
-    if (r->route->redirect.p) return arena_strf(&client.arena, "redirects to %s", one_line(r->route->redirect)).p;
+    if (r->served_by) return textf("served by %s", key_text(r->served_by));
+    if (r->route->redirect.p) return textf("redirects to %s", one_line(r->route->redirect));
     return "";
 }
 
@@ -35,7 +35,7 @@ static const char *certificate_cell(const struct api_route_status *route)
     const char *remark = "";
     if (c->source == API_CERTIFICATE_SOURCE_OWN_CA) remark = ", own CA";
     if (c->error.p) remark = ", failing";
-    return arena_strf(&client.arena, "until %.10s%s", time_text(c->expires_ms), remark).p;
+    return textf("until %.10s%s", time_text(c->expires_ms), remark);
 }
 
 /* Prints each host's last error, which is too long for a cell. */
@@ -48,7 +48,7 @@ static void warn_of_certificates(const struct api_routes_result *all)
         last_host = r->route->host;
 
         const char *next = "";
-        if (c->has_next_order_ms) next = arena_strf(&client.arena, " Next attempt: %s.", time_text(c->next_order_ms)).p;
+        if (c->has_next_order_ms) next = textf(" Next attempt: %s.", time_text(c->next_order_ms));
         warn("%s: %s%s", one_line(last_host), one_line(c->error), next);
     }
 }
@@ -59,7 +59,7 @@ static void print_routes(const struct api_routes_result *all)
     table_row(&table, "HOST", "JOB", "AVAILABLE", "REQUESTS", "ERRORS", "TIME", "ACCESS", "CERTIFICATE", "NOTE", NULL);
     for (const struct api_route_status *r = all->routes; r < all->routes + all->n_routes; r++) {
         const char *host = one_line(str_c(route_text(r->route, &client.arena)));
-        const char *available = arena_strf(&client.arena, "%d/%d", r->available, r->instances).p;
+        const char *available = textf("%d/%d", r->available, r->instances);
         struct api_traffic_figures f = r->traffic ? *r->traffic : (struct api_traffic_figures){ 0 };
         table_row(&table, host, key_text(r->job), available, count_text(r->traffic, f.requests),
                   count_text(r->traffic, f.errors), figure_text(f.has_response_ms, f.response_ms, 0, " ms"),
@@ -74,7 +74,7 @@ static void print_edges(const struct api_routes_result *all)
     const char *names = "";
     for (uint32_t i = 0; i < all->n_edges; i++) {
         const struct api_edge_status *e = &all->edges[i];
-        if (e->edge) names = arena_strf(&client.arena, "%s%s%s", names, i ? ", " : "", one_line(e->edge->name)).p;
+        if (e->edge) names = textf("%s%s%s", names, i ? ", " : "", one_line(e->edge->name));
         if (e->problem.p) warn("%s", one_line(e->problem));
     }
 

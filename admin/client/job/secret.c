@@ -43,11 +43,9 @@ static const char *jobs_text(const struct api_secret_summary *s)
 {
     const char *text = "";
     for (uint32_t i = 0; i < s->n_jobs && i < JOBS_SHOWN; i++)
-        text = arena_strf(&client.arena, "%s%s%s/%s", text, i ? ", " : "", one_line(s->jobs[i].environment),
-                          one_line(s->jobs[i].name))
-                   .p;
+        text = textf("%s%s%s/%s", text, i ? ", " : "", one_line(s->jobs[i].environment), one_line(s->jobs[i].name));
     if (s->n_jobs <= JOBS_SHOWN) return text;
-    return arena_strf(&client.arena, "%s and %s%u more", text, s->more_jobs ? "over " : "", s->n_jobs - JOBS_SHOWN).p;
+    return textf("%s and %s%u more", text, s->more_jobs ? "over " : "", s->n_jobs - JOBS_SHOWN);
 }
 
 /* ---- set ---- */
@@ -108,8 +106,7 @@ static bool parse_cluster_or_role(const char *text, void *to, struct buf *why)
     const struct job_pattern *p = to;
     if (parse_job_pattern(text, to, why) && strcmp(p->environment, "*") == 0 && strcmp(p->name, "*") == 0) return true;
     buf_reset(why);
-    buf_addf(why, "'%s' is not a cluster or a role, such as devcluster/www-data", text);
-    return false;
+    return parse_error(why, "'%s' is not a cluster or a role, such as devcluster/www-data", text);
 }
 
 static bool parse_scope(const char *text, void *to, struct buf *why)
@@ -118,8 +115,7 @@ static bool parse_scope(const char *text, void *to, struct buf *why)
     bool is_valid = parse_job_pattern(text, to, why) && strcmp(p->name, "*") == 0;
     if (is_valid && (strcmp(p->environment, "*") == 0 || identifier_valid(str_c(p->environment)))) return true;
     buf_reset(why);
-    buf_addf(why, "'%s' is not a cluster, a role or an environment, such as devcluster/www-data/prod", text);
-    return false;
+    return parse_error(why, "'%s' is not a cluster, a role or an environment, such as devcluster/www-data/prod", text);
 }
 
 static void print_secrets(const struct api_secrets_result *all)
@@ -128,7 +124,7 @@ static void print_secrets(const struct api_secrets_result *all)
     struct table_out table = { 0 };
     table_row(&table, "SECRET", "SET", "BY", "KEY", "USED BY", NULL);
     for (const struct api_secret_summary *s = all->secrets; s < all->secrets + all->n_secrets; s++) {
-        const char *key = arena_strf(&client.arena, "%s%s", one_line(s->key_id), s->readable ? "" : " (missing)").p;
+        const char *key = textf("%s%s", one_line(s->key_id), s->readable ? "" : " (missing)");
         table_row(&table, path_of(s), time_text(s->changed_ms), user_text(s->user), key, s->n_jobs ? jobs_text(s) : "-",
                   NULL);
         n_unreadable += !s->readable;

@@ -47,14 +47,13 @@ static const char *percent_up_for(const struct uptimes *u, struct str duration)
 {
     int64_t seconds;
     if (!duration_read(duration, &seconds)) return NULL;
-    return arena_strf(&client.arena, "%.2f", uptimes_percent(u, seconds, u->n)).p;
+    return textf("%.2f", uptimes_percent(u, seconds, u->n));
 }
 
 static bool parse_durations(const char *text, void *to, struct buf *why)
 {
     if (is_valid_list(text, percent_up_for)) return parse_text(text, to, why);
-    buf_addf(why, "'%s' is not a list of durations, such as 30s,1h30m,7d", text);
-    return false;
+    return parse_error(why, "'%s' is not a list of durations, such as 30s,1h30m,7d", text);
 }
 
 static const struct option up_count_options[] = {
@@ -81,14 +80,13 @@ static const char *uptime_at(const struct uptimes *u, struct str percentile)
 {
     double v;
     if (!text_parse_double(percentile, &v) || v <= 0 || v >= 100) return NULL;
-    return arena_strf(&client.arena, "%lld", (long long)uptimes_at(u, v)).p;
+    return textf("%lld", (long long)uptimes_at(u, v));
 }
 
 static bool parse_percentiles(const char *text, void *to, struct buf *why)
 {
     if (is_valid_list(text, uptime_at)) return parse_text(text, to, why);
-    buf_addf(why, "'%s' is not a list of percentiles between 0 and 100, such as 50,75,95.5", text);
-    return false;
+    return parse_error(why, "'%s' is not a list of percentiles between 0 and 100, such as 50,75,95.5", text);
 }
 
 static const struct option uptime_options[] = {

@@ -24,9 +24,9 @@ static void on_signal(int signo)
 
 const char *transfer_bytes_text(int64_t bytes)
 {
-    if (bytes < 1 << 20) return arena_strf(&client.arena, "%.1f KB", (double)bytes / (1 << 10)).p;
-    if (bytes < 1 << 30) return arena_strf(&client.arena, "%.1f MB", (double)bytes / (1 << 20)).p;
-    return arena_strf(&client.arena, "%.2f GB", (double)bytes / (1 << 30)).p;
+    if (bytes < 1 << 20) return textf("%.1f KB", (double)bytes / (1 << 10));
+    if (bytes < 1 << 30) return textf("%.1f MB", (double)bytes / (1 << 20));
+    return textf("%.2f GB", (double)bytes / (1 << 30));
 }
 
 static const char *phase_text(const struct api_volume_transfer *t)
@@ -41,8 +41,8 @@ static const char *phase_text(const struct api_volume_transfer *t)
 
 const char *data_name(const struct cluster *c, const struct api_job_key *job, int32_t instance)
 {
-    if (instance == SHARED_DIRECTORY) return arena_strf(&client.arena, "%s (shared)", job_text(c->name, job)).p;
-    return arena_strf(&client.arena, "%s/%d", job_text(c->name, job), instance).p;
+    if (instance == SHARED_DIRECTORY) return textf("%s (shared)", job_text(c->name, job));
+    return textf("%s/%d", job_text(c->name, job), instance);
 }
 
 void transfers_select(const struct job_pattern *jobs, struct api_volumes_result *r)
@@ -206,11 +206,10 @@ static void end_relay(struct relay_end *e, bool is_whole, const char *file_name,
 {
     bool ok = is_whole && relay_finish(e, 0, "");
 
-    struct arena *a = &client.arena;
     if (e->file_errno)
-        relay_fail(e, arena_strf(a, "%s: %s", file_name, problem ? problem : strerror(e->file_errno)).p);
+        relay_fail(e, textf("%s: %s", file_name, problem ? problem : strerror(e->file_errno)));
     else if (!ok)
-        relay_fail(e, arena_strf(a, "a request of the client has failed (%s)", buf_cstr(&e->response)).p);
+        relay_fail(e, textf("a request of the client has failed (%s)", buf_cstr(&e->response)));
     buf_release(&e->response);
 }
 

@@ -2,7 +2,6 @@
 #include "admin/client/job/backup_ages.h"
 #include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/output.h"
-#include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
@@ -58,7 +57,7 @@ static const char *state_text(const struct api_volumes_result *all, const struct
 static const char *use_text(const struct api_persistent_volume *v)
 {
     if (!v->has_used_bytes || v->size_mb <= 0) return "-";
-    return arena_strf(&client.arena, "%lld%%", (long long)data_percent(v->used_bytes, v->size_mb)).p;
+    return textf("%lld%%", (long long)data_percent(v->used_bytes, v->size_mb));
 }
 
 static void print_volumes(const struct cluster *c, const struct api_volumes_result *all)
@@ -213,9 +212,8 @@ static enum status confirm_deletion(struct cluster *c, const struct api_volumes_
                     &(struct api_delete_volume_args){ .job = &o.key.job, .volume_id = v->id });
     }
     rpc_resume_warnings(NULL);
-    const char *question = arena_strf(&client.arena, "Destroy %s of %s, with all data?",
-                                      plural(chosen->n_volumes, "volume"), job_text(c->name, &o.key.job))
-                               .p;
+    const char *question =
+        textf("Destroy %s of %s, with all data?", plural(chosen->n_volumes, "volume"), job_text(c->name, &o.key.job));
     if (asks && !user_agrees(question)) return fail(STATUS_FAILED, "Nothing was deleted.");
     return STATUS_OK;
 }
@@ -233,11 +231,10 @@ static enum status delete_of_directory(struct cluster *c)
     enum status st = rpc_try(c, API_METHOD_DELETE_VOLUME, &args);
     if (st) return st;
 
-    const char *what = arena_strf(&client.arena, "the %s of %s", o.id ? "spare" : "files", o.key.text).p;
+    const char *what = textf("the %s of %s", o.id ? "spare" : "files", o.key.text);
     if (o.ask && !o.yes && !o.dry_run) {
         if (!user_can_be_asked()) return fail(STATUS_USAGE, "--ask needs a terminal, or else --yes.");
-        if (!user_agrees(arena_strf(&client.arena, "Delete %s?", what).p))
-            return fail(STATUS_FAILED, "Nothing was deleted.");
+        if (!user_agrees(textf("Delete %s?", what))) return fail(STATUS_FAILED, "Nothing was deleted.");
     }
 
     if (!o.dry_run) st = rpc_do(c, API_METHOD_DELETE_VOLUME, &args, RPC_ONCE);

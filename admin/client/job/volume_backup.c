@@ -53,9 +53,9 @@ static enum status print_outcome(const struct cluster *c, const struct api_offsi
 {
     const char *name = "the scheduler's state";
     if (item->job && item->kind == API_OFFSITE_KIND_VOLUME)
-        name = arena_strf(&client.arena, "%s/%d", job_text(c->name, item->job), item->instance).p;
+        name = textf("%s/%d", job_text(c->name, item->job), item->instance);
     else if (item->job)
-        name = arena_strf(&client.arena, "the shared directory %s", job_text(c->name, item->job)).p;
+        name = textf("the shared directory %s", job_text(c->name, item->job));
 
     if (item->error.p) return fail(STATUS_FAILED, "The backup of %s has failed: %s.", name, one_line(item->error));
     if (!item->copy_id.p) return fail(STATUS_FAILED, "There is no copy of %s.", name);
@@ -217,8 +217,7 @@ static enum status delete_copies(void)
 
     if (n_own) {
         if (!o.yes && !client.json) print_copies(&all);
-        const char *question =
-            arena_strf(&client.arena, "Remove %u off-site %s for good, of", n_own, n_own == 1 ? "copy" : "copies").p;
+        const char *question = textf("Remove %u off-site %s for good, of", n_own, n_own == 1 ? "copy" : "copies");
         st = target_confirm(&volume_backups, &watch, o.yes, question);
         if (!st) st = delete_listed(&args, &n_removed);
         if (st) return st;

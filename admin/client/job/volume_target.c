@@ -17,16 +17,16 @@ enum status target_find(const struct verb *v, struct transfer_watch *w)
 
 const char *target_name(const struct transfer_watch *w)
 {
-    if (w->is_shared) return arena_strf(&client.arena, "the shared directory %s", w->key->text).p;
+    if (w->is_shared) return textf("the shared directory %s", w->key->text);
     if (!w->key->has_instances) return w->key->text;
-    return arena_strf(&client.arena, "%s/%d", w->key->text, w->key->instances[0]).p;
+    return textf("%s/%d", w->key->text, w->key->instances[0]);
 }
 
 enum status target_confirm(const struct verb *v, const struct transfer_watch *w, bool yes, const char *action)
 {
     if (yes) return STATUS_OK;
     if (!user_can_be_asked()) return usage_error(v, "without a terminal, give --yes");
-    if (user_agrees(arena_strf(&client.arena, "%s %s?", action, target_name(w)).p)) return STATUS_OK;
+    if (user_agrees(textf("%s %s?", action, target_name(w)))) return STATUS_OK;
     return fail(STATUS_FAILED, "Nothing was changed.");
 }
 

@@ -45,7 +45,7 @@ static int open_output(struct file_draft *ret_draft)
     if (stat(o.file, &st) == 0 && !S_ISREG(st.st_mode)) return open(o.file, O_WRONLY | O_CLOEXEC);
     if (lstat(o.file, &st) == 0 && S_ISLNK(st.st_mode) && realpath(o.file, resolved))
         o.file = arena_str(&client.arena, str_c(resolved)).p;
-    *ret_draft = file_draft_create((char *)arena_strf(&client.arena, "%s.partial-XXXXXX", o.file).p);
+    *ret_draft = file_draft_create((char *)textf("%s.partial-XXXXXX", o.file));
     return ret_draft->fd;
 }
 

@@ -43,8 +43,7 @@ static enum status verify(void)
                     name);
     if (verdict != ARCHIVE_SUM_MATCHES) return fail(STATUS_FAILED, "%s: %s.", name, archive_verdict_problem(verdict));
 
-    struct str json = arena_strf(&client.arena, "{\"bytes\":%lld,\"hasFiles\":%s}", (long long)sum.bytes,
-                                 sum.has_files ? "true" : "false");
+    struct str json = strf("{\"bytes\":%lld,\"hasFiles\":%s}", (long long)sum.bytes, sum.has_files ? "true" : "false");
     return output_done(json.p, "The archive is whole (%s)%s.", transfer_bytes_text(sum.bytes),
                        sum.has_files ? "" : ", but has no files");
 }

@@ -8,10 +8,8 @@ static struct texts binds, files;
 static bool parse_bind(const char *text, void *to, struct buf *why)
 {
     const char *equals = strchr(text, '=');
-    if (!equals || equals == text || strcspn(text, " \t{}") < (size_t)(equals - text)) {
-        buf_addf(why, "'%s' does not look like name=value", text);
-        return false;
-    }
+    if (!equals || equals == text || strcspn(text, " \t{}") < (size_t)(equals - text))
+        return parse_error(why, "'%s' does not look like name=value", text);
     return parse_texts(text, to, why);
 }
 
@@ -40,7 +38,7 @@ static enum status read_bind_file(const char *path)
     for (uint32_t i = 0; i < file.n; i++) {
         const char *name = arena_str(&client.arena, file.v[i].name).p;
         if (jobfile_binding(name)) continue;
-        texts_add(&binds, arena_strf(&client.arena, "%s=%.*s", name, STR_ARG(file.v[i].value)).p);
+        texts_add(&binds, textf("%s=%.*s", name, STR_ARG(file.v[i].value)));
     }
     return STATUS_OK;
 }

@@ -96,7 +96,7 @@ static struct texts find_unused_binds(const struct bindings *b, struct str text)
 {
     struct texts unused = { 0 };
     for (uint32_t i = 0; i < b->n; i++)
-        if (!strstr(text.p, arena_strf(&client.arena, "{{%s}}", b->names[i].p).p)) texts_add(&unused, b->names[i].p);
+        if (!strstr(text.p, textf("{{%s}}", b->names[i].p))) texts_add(&unused, b->names[i].p);
     return unused;
 }
 

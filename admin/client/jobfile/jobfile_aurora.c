@@ -3,12 +3,10 @@
  * scheduler needs. */
 #include "admin/client/jobfile/aurora/config.h"
 #include "core/base/limits.h"
-#include "core/base/alloc.h"
 #include "core/base/text.h"
 #include "core/thrift/job_key.h"
 
 #include <math.h>
-#include <stdlib.h>
 
 #define MB (1024 * 1024)
 
@@ -48,7 +46,7 @@ struct ports {
 
 static void add_port(struct ports *p, struct str name)
 {
-    if (names_have(p->v, p->n, name)) return;
+    if (strs_contain(p->v, p->n, name)) return;
     p->v = client_grow(p->v, p->n, sizeof(name));
     p->v[p->n++] = name;
 }

@@ -30,14 +30,13 @@ static const char *read_beside(const struct jobspec_files *files, struct str pat
 {
     if (!path.n || strlen(path.p) != path.n) return "it is not a path";
     const char *job_file = files->arg, *slash = strrchr(job_file, '/');
-    if (slash && path.p[0] != '/')
-        path = arena_strf(&client.arena, "%.*s/%s", (int)(slash - job_file), job_file, path.p);
+    if (slash && path.p[0] != '/') path = strf("%.*s/%s", (int)(slash - job_file), job_file, path.p);
 
     /* Without O_NONBLOCK, opening a FIFO would wait for a writer. */
     int fd = open(path.p, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     const char *problem = fd < 0 ? strerror(errno) : read_content(fd, max_bytes, ret);
     if (fd >= 0) close(fd);
-    return problem ? arena_strf(&client.arena, "%s: %s", path.p, problem).p : NULL;
+    return problem ? textf("%s: %s", path.p, problem) : NULL;
 }
 
 struct jobspec_files files_beside(const char *job_file)

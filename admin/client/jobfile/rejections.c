@@ -1,6 +1,5 @@
 /* Points out values that are well-formed, but that a scheduler rejects whatever its flags are. */
 #include "admin/client/jobfile/jobfile.h"
-#include "admin/client/lib/output.h"
 #include "core/base/text.h"
 #include "core/cron/schedule.h"
 #include "core/jobspec/field.h"
@@ -33,9 +32,9 @@ static void check_resources(const char *file, const struct job *job)
         if (r->has_disk_mb && r->disk_mb < 1) name = "disk";
         if (!name) continue;
 
-        struct str paths = arena_strf(&client.arena, "%s taskConfig.resources[%u] task.resources.%s", name, i, name);
+        struct str paths = strf("%s taskConfig.resources[%u] task.resources.%s", name, i, name);
         const char *least = r->has_num_cpus ? "greater than 0" : "at least 1 MB";
-        warn_at(file, job, paths.p, arena_strf(&client.arena, "\"%s\" must be %s", name, least).p);
+        warn_at(file, job, paths.p, textf("\"%s\" must be %s", name, least));
     }
 }
 
@@ -73,7 +72,7 @@ static void check_schedule(const char *file, const struct job *job)
     if (!problem && job->description->task_config->is_service) problem = "A service cannot have a schedule.";
     if (!problem) return;
     warn_at(file, job, "cron cronSchedule cron_schedule",
-            arena_strf(&client.arena, "cron schedule \"%.*s\": %s", STR_ARG(schedule), problem).p);
+            textf("cron schedule \"%.*s\": %s", STR_ARG(schedule), problem));
 }
 
 void jobfile_warn_of_rejections(const char *file, const struct job *job)

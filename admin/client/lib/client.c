@@ -82,7 +82,7 @@ struct str client_random_id(void)
 {
     unsigned long long id;
     if (getentropy(&id, sizeof(id)) != 0) abort();
-    return arena_strf(&client.arena, "%016llx", id);
+    return strf("%016llx", id);
 }
 
 void *client_grow(void *v, uint32_t n, size_t size)
@@ -99,13 +99,6 @@ bool is_listed(struct str word, const char *list)
         n = strcspn(list, " ,");
         if (str_eq((struct str){ list, (uint32_t)n }, word)) return true;
     }
-    return false;
-}
-
-bool names_have(const struct str *names, uint32_t n, struct str name)
-{
-    for (uint32_t i = 0; i < n; i++)
-        if (str_eq(names[i], name)) return true;
     return false;
 }
 

@@ -75,6 +75,10 @@ int64_t client_now_ms(void);
 /* How long a duration on that clock really takes, in the same unit. */
 int64_t client_real_time(int64_t duration);
 
+/* The formatted text in client.arena, as a str and as a C string. */
+#define strf(...) arena_strf(&client.arena, __VA_ARGS__)
+#define textf(...) (strf(__VA_ARGS__).p)
+
 /* 16 random hexadecimal digits, in client.arena. */
 struct str client_random_id(void);
 
@@ -83,7 +87,6 @@ void *client_grow(void *v, uint32_t n, size_t size);
 
 /* Whether the word is in a list that is separated by spaces or commas. */
 bool is_listed(struct str word, const char *list);
-bool names_have(const struct str *names, uint32_t n, struct str name);
 /* In client.arena. */
 struct str lower_case(struct str text);
 struct str upper_case(struct str text);

@@ -5,7 +5,6 @@
 #include "admin/client/lib/leader.h"
 #include "admin/client/lib/logins.h"
 #include "admin/client/lib/passwords.h"
-#include "core/base/alloc.h"
 #include "core/base/mask.h"
 #include "core/base/str.h"
 #include "core/json/tree.h"
@@ -71,8 +70,8 @@ static void choose_token(struct cluster *c)
 enum status clusters_load(void)
 {
     const char *root = getenv("AURORA_CONFIG_ROOT"), *home = getenv("HOME"), *url = getenv("AURORA_URL");
-    enum status st = load_file(arena_strf(&client.arena, "%s/clusters.json", root ? root : "/etc/aurora").p);
-    if (!st && home) st = load_file(arena_strf(&client.arena, "%s/.aurora/clusters.json", home).p);
+    enum status st = load_file(textf("%s/clusters.json", root ? root : "/etc/aurora"));
+    if (!st && home) st = load_file(textf("%s/.aurora/clusters.json", home));
     if (!st) st = logins_load();
     if (!st) st = passwords_load();
     if (!clusters.n && !url) url = logins_default_url();
@@ -103,8 +102,7 @@ const char *cluster_name(uint32_t i)
 const char *cluster_names(void)
 {
     const char *names = "";
-    for (uint32_t i = 0; i < clusters.n; i++)
-        names = arena_strf(&client.arena, "%s%s%s", names, i ? ", " : "", clusters.v[i]->name).p;
+    for (uint32_t i = 0; i < clusters.n; i++) names = textf("%s%s%s", names, i ? ", " : "", clusters.v[i]->name);
     return names;
 }
 
@@ -199,7 +197,7 @@ static const char *without_credentials(const char *url)
     buf_adds(&b, url);
     mask_url_credentials(&b);
     const char *masked = buf_cstr(&b), *at = strstr(masked, MASKED "@");
-    if (at) url = arena_strf(&client.arena, "%.*s%s", (int)(at - masked), masked, at + strlen(MASKED "@")).p;
+    if (at) url = textf("%.*s%s", (int)(at - masked), masked, at + strlen(MASKED "@"));
     buf_release(&b);
     return url;
 }
@@ -213,7 +211,7 @@ const char *cluster_page(struct cluster *c, const char *role, const char *enviro
     buf_release(&why);
     if (!url) return NULL;
     const char *const parts[] = { role, environment, name };
-    const char *page = arena_strf(&client.arena, "%s/scheduler", without_credentials(url)).p;
-    for (unsigned i = 0; i < 3 && parts[i]; i++) page = arena_strf(&client.arena, "%s/%s", page, parts[i]).p;
+    const char *page = textf("%s/scheduler", without_credentials(url));
+    for (unsigned i = 0; i < 3 && parts[i]; i++) page = textf("%s/%s", page, parts[i]);
     return page;
 }

@@ -161,8 +161,7 @@ static const char *run_result(const struct api_job_run *run)
 static const char *run_message(const struct api_job_run *run)
 {
     if (!run->skipped) return run->last_exit ? run->last_exit->message.p : "";
-    return arena_strf(&client.arena, "%s, since an earlier one was in progress", plural((uint64_t)run->skipped, "run"))
-        .p;
+    return textf("%s, since an earlier one was in progress", plural((uint64_t)run->skipped, "run"));
 }
 
 void diagnosis_print_runs(const struct api_job_status_result *status)
@@ -226,8 +225,7 @@ const char *diagnosis_trouble(void)
 static bool is_news(struct buf *last, struct buf *text)
 {
     if (strcmp(buf_cstr(text), buf_cstr(last)) == 0) return false;
-    buf_reset(last);
-    buf_adds(last, buf_cstr(text));
+    buf_set(last, str_c(buf_cstr(text)));
     return true;
 }
 

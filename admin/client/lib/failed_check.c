@@ -77,8 +77,7 @@ static void read_line(const struct output *o, struct str line, void *search)
     struct search *x = search;
     struct str own = before_record(line), record = { line.p + own.n, line.n - own.n };
     if (str_trim(own).n) {
-        buf_reset(&x->last_line);
-        buf_add_str(&x->last_line, utf8_cut(str_trim(own), SHOWN_BYTES));
+        buf_set(&x->last_line, utf8_cut(str_trim(own), SHOWN_BYTES));
     }
 
     struct str result = after(record, " health check for task '");

@@ -27,7 +27,7 @@ static void add_word(struct usage *u, const char *word)
 
 static const char *placeholder(const struct option *o)
 {
-    return o->choices ? arena_strf(&client.arena, "{%s}", o->choices).p : o->value;
+    return o->choices ? textf("{%s}", o->choices) : o->value;
 }
 
 static void add_usage(const struct option *o, void *arg)
@@ -86,7 +86,7 @@ void options_help(struct buf *out, const char *command, const struct verb *v, un
     struct usage u = { .out = out, .width = width ? width : DEFAULT_WIDTH, .arguments = true };
     options_usage(out, command, v->options, width);
     buf_addc(out, '\n');
-    add_wrapped(out, arena_strf(&client.arena, "%s.", v->summary).p, 0, 0, u.width);
+    add_wrapped(out, textf("%s.", v->summary), 0, 0, u.width);
     if (v->description) {
         buf_addc(out, '\n');
         add_wrapped(out, v->description, 0, 0, u.width);

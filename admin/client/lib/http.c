@@ -2,7 +2,6 @@
 
 #include "admin/client/lib/passwords.h"
 #include "admin/client/lib/token_ca.h"
-#include "core/base/alloc.h"
 #include "core/base/group_features.h"
 #include "core/base/origin.h"
 #include "core/json/tree.h"
@@ -353,7 +352,7 @@ static void check_target_of_password(struct transfer *t, struct str location)
 static bool keeps_path(struct str location, struct str target)
 {
     struct str to = str_trim(str_cut(&location, '?')), path = str_cut(&target, '?');
-    return to.n >= path.n && memcmp(to.p + to.n - path.n, path.p, path.n) == 0;
+    return str_has_suffix(to, path);
 }
 
 /* Stops at a redirect from HTTPS to HTTP, where libcurl would send the login, and at one that diverts a token or a

@@ -40,5 +40,5 @@ struct str input_file_line(struct str *rest)
 const char *path_in_home(const char *path)
 {
     const char *home = getenv("HOME");
-    return home && *home ? arena_strf(&client.arena, "%s/%s", home, path).p : NULL;
+    return home && *home ? textf("%s/%s", home, path) : NULL;
 }

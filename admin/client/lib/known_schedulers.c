@@ -17,16 +17,16 @@ enum { URL_BYTES = 512, PROBE_MS = 2000 };
 static const char *cache_file(const char *endpoints, const char *path, bool make_directories)
 {
     const char *root = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
-    if (!root || !*root) root = home ? arena_strf(&client.arena, "%s/.cache", home).p : NULL;
+    if (!root || !*root) root = home ? textf("%s/.cache", home) : NULL;
     if (!root) return NULL;
 
-    const char *directory = arena_strf(&client.arena, "%s/aurora", root).p;
+    const char *directory = textf("%s/aurora", root);
     if (make_directories) {
         (void)mkdir(root, 0700);
         (void)mkdir(directory, 0700);
     }
     uint32_t ensemble = hash_key(endpoints, strlen(endpoints)), election = hash_key(path, strlen(path));
-    return arena_strf(&client.arena, "%s/schedulers-%08x%08x", directory, ensemble, election).p;
+    return textf("%s/schedulers-%08x%08x", directory, ensemble, election);
 }
 
 /* The file is replaced atomically, because clients run concurrently. */
@@ -35,7 +35,7 @@ void known_schedulers_save(const char *endpoints, const char *path, const char *
     const char *file = cache_file(endpoints, path, true);
     if (!file) return;
 
-    struct file_draft draft = file_draft_open(arena_strf(&client.arena, "%s.%d", file, (int)getpid()).p, O_EXCL, 0666);
+    struct file_draft draft = file_draft_open(textf("%s.%d", file, (int)getpid()), O_EXCL, 0666);
     file_draft_add(&draft, urls, strlen(urls));
     (void)file_draft_publish(&draft, file, DURABLE_NOTHING);
 }

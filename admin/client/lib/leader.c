@@ -114,7 +114,7 @@ static void on_member(const struct zk_result *r, void *arg)
 static void read_child(struct search *s, struct str name, const char *prefix, zk_cb cb)
 {
     if (strncmp(name.p, prefix, strlen(prefix)) != 0) return;
-    s->unread += zk_get(s->session, arena_strf(&client.arena, "%s/%s", s->path, name.p).p, cb, s) == 0;
+    s->unread += zk_get(s->session, textf("%s/%s", s->path, name.p), cb, s) == 0;
 }
 
 /* ZooKeeper responds in order, so the leader is read first. */

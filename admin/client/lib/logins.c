@@ -27,7 +27,7 @@ static const char *without_final_slashes(struct str url)
 static const char *address_of(const struct cluster *c)
 {
     if (!c->zk || !c->scheduler_zk_path) return without_final_slashes(str_c(c->scheduler_uri));
-    return without_final_slashes(arena_strf(&client.arena, "zk://%s:%d%s", c->zk, c->zk_port, c->scheduler_zk_path));
+    return without_final_slashes(strf("zk://%s:%d%s", c->zk, c->zk_port, c->scheduler_zk_path));
 }
 
 /* The token is the last word, because a list of ZooKeeper servers may have spaces. */
@@ -84,7 +84,7 @@ const char *logins_find(const struct cluster *c)
 
 static void add_login(struct file_draft *draft, const char *address, const char *token)
 {
-    struct str line = arena_strf(&client.arena, "%s %s\n", address, token);
+    struct str line = strf("%s %s\n", address, token);
     file_draft_add(draft, line.p, line.n);
 }
 

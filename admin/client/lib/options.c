@@ -2,11 +2,9 @@
 
 #include "admin/client/lib/aurora_options.h"
 #include "admin/client/lib/output.h"
-#include "core/base/alloc.h"
 #include "core/base/text.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 
 static const char *ignored;
 
@@ -19,6 +17,15 @@ const struct option common_options[] = {
 };
 
 /* ---- parsers ---- */
+
+bool parse_error(struct buf *why, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    buf_vaddf(why, fmt, ap);
+    va_end(ap);
+    return false;
+}
 
 bool parse_text(const char *text, void *to, struct buf *why)
 {
@@ -43,10 +50,8 @@ bool parse_texts(const char *text, void *to, struct buf *why)
 bool parse_int(const char *text, void *to, struct buf *why)
 {
     int64_t v;
-    if (!text_parse_i64(str_trim(str_c(text)), &v) || v < INT32_MIN || v > INT32_MAX) {
-        buf_addf(why, "'%s' is not a whole number", text);
-        return false;
-    }
+    if (!text_parse_i64(str_trim(str_c(text)), &v) || v < INT32_MIN || v > INT32_MAX)
+        return parse_error(why, "'%s' is not a whole number", text);
     *(int *)to = (int)v;
     return true;
 }
@@ -61,8 +66,7 @@ bool parse_count(const char *text, void *to, struct buf *why)
 bool parse_number(const char *text, void *to, struct buf *why)
 {
     if (text_parse_double(str_trim(str_c(text)), to)) return true;
-    buf_addf(why, "'%s' is not a number", text);
-    return false;
+    return parse_error(why, "'%s' is not a number", text);
 }
 
 /* ---- the tables ---- */
@@ -128,8 +132,8 @@ static void match(const struct option *o, void *arg)
     /* Two names for one setting are not ambiguous. */
     if (s->similar && s->similar->to == o->to) return;
     s->similar = o;
-    const char *before = s->n_similar++ ? arena_strf(&client.arena, "%s, ", s->candidates).p : "";
-    s->candidates = arena_strf(&client.arena, "%s--%s", before, o->name).p;
+    const char *before = s->n_similar++ ? textf("%s, ", s->candidates) : "";
+    s->candidates = textf("%s--%s", before, o->name);
 }
 
 /* `word` is "--name=value", "--name", or begins with "-" and the letter. */
@@ -188,7 +192,7 @@ static enum status set_value(const struct option *o, const char *text)
     struct str reason = buf_take(&why, &client.arena);
     if (is_valid) return STATUS_OK;
 
-    if (!reason.n) reason = arena_strf(&client.arena, "invalid value: '%s'", text);
+    if (!reason.n) reason = strf("invalid value: '%s'", text);
     return fail(o->choices ? STATUS_USAGE : argument_status(), "%s: error: argument %s%s: %s\nTry '%s --help'.",
                 client.command, option_is_argument(o) ? "" : "--", o->name, reason.p, client.command);
 }

@@ -2,7 +2,6 @@
 
 #include "admin/client/lib/terminal.h"
 #include "admin/client/lib/times.h"
-#include "core/base/alloc.h"
 #include "core/base/text.h"
 
 #include "api.gen.h"
@@ -155,7 +154,7 @@ static void add_cell(struct buf *out, const struct table_out *t, uint32_t i, uns
         c = status_colour(status);
     struct str s = str_c(text);
     if (is_last && room && s.n > room && strchr(text, ' '))
-        text = arena_strf(&client.arena, "%.*s...", STR_ARG(utf8_cut(s, room - (unsigned)strlen("...")))).p;
+        text = textf("%.*s...", STR_ARG(utf8_cut(s, room - (unsigned)strlen("..."))));
     add_coloured(out, c, text);
     if (!is_last) buf_addf(out, "%*s", (int)(width - columns_of(text) + 2), "");
 }
@@ -246,7 +245,7 @@ void add_json_field(struct buf *out, const char *name, const struct tdesc *d, co
 
 const char *plural(uint64_t n, const char *noun)
 {
-    return arena_strf(&client.arena, "%llu %s%s", (unsigned long long)n, noun, n == 1 ? "" : "s").p;
+    return textf("%llu %s%s", (unsigned long long)n, noun, n == 1 ? "" : "s");
 }
 
 const char *enum_text(const struct tenum *e, int32_t value)
@@ -269,16 +268,16 @@ const char *zoned_time_text(int64_t ms)
 {
     time_t t = (time_t)(ms / 1000);
     struct tm tm;
-    return arena_strf(&client.arena, "%s %s", time_text(ms), localtime_r(&t, &tm) ? tm.tm_zone : "").p;
+    return textf("%s %s", time_text(ms), localtime_r(&t, &tm) ? tm.tm_zone : "");
 }
 
 const char *duration_text(int64_t seconds)
 {
     long long s = seconds < 0 ? 0 : seconds;
-    if (s < 120) return arena_strf(&client.arena, "%llds", s).p;
-    if (s < 2 * 3600) return arena_strf(&client.arena, "%lldm", s / 60).p;
-    if (s < 48 * 3600) return arena_strf(&client.arena, "%lldh", s / 3600).p;
-    return arena_strf(&client.arena, "%lldd", s / 86400).p;
+    if (s < 120) return textf("%llds", s);
+    if (s < 2 * 3600) return textf("%lldm", s / 60);
+    if (s < 48 * 3600) return textf("%lldh", s / 3600);
+    return textf("%lldd", s / 86400);
 }
 
 const char *age_text(int64_t ms)
@@ -288,7 +287,7 @@ const char *age_text(int64_t ms)
 
 const char *figure_text(bool is_known, double value, int decimals, const char *unit)
 {
-    return is_known ? arena_strf(&client.arena, "%.*f%s", decimals, value, unit).p : "-";
+    return is_known ? textf("%.*f%s", decimals, value, unit) : "-";
 }
 
 const char *count_text(bool is_known, int64_t n)
@@ -298,8 +297,8 @@ const char *count_text(bool is_known, int64_t n)
 
 const char *size_text(int64_t mb)
 {
-    if (mb && mb % 1024 == 0) return arena_strf(&client.arena, "%lld GB", (long long)(mb / 1024)).p;
-    return arena_strf(&client.arena, "%lld MB", (long long)mb).p;
+    if (mb && mb % 1024 == 0) return textf("%lld GB", (long long)(mb / 1024));
+    return textf("%lld MB", (long long)mb);
 }
 
 bool user_can_be_asked(void)

@@ -114,7 +114,7 @@ static void pass_lines(struct output *o, struct str data, output_line_cb fn, voi
         buf_add(&o->line, data.p + at, n);
         at += n + 1;
         if (!end) return;
-        fn(o, (struct str){ buf_cstr(&o->line), (uint32_t)o->line.len }, arg);
+        fn(o, buf_str(&o->line), arg);
         buf_reset(&o->line);
     }
 }
@@ -184,7 +184,7 @@ enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *re
 
 void output_end(struct output *o, output_line_cb fn, void *arg)
 {
-    if (o->line.len && !o->is_behind) fn(o, (struct str){ buf_cstr(&o->line), (uint32_t)o->line.len }, arg);
+    if (o->line.len && !o->is_behind) fn(o, buf_str(&o->line), arg);
     buf_release(&o->line);
 }
 

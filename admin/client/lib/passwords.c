@@ -156,11 +156,9 @@ const char *passwords_move_command(const char *url)
         if (strcmp(p->user, own->user) != 0 || strcmp(p->value, own->value) != 0) continue;
         if (!p->host[strspn(p->host, HOST_CHARACTERS)]) buf_addf(&hosts, "%s%s", hosts.len ? "|" : "", p->host);
     }
-    const char *pattern = arena_strf(&client.arena, "^machine (%s) login operator ", buf_cstr(&hosts)).p;
+    const char *pattern = textf("^machine (%s) login operator ", buf_cstr(&hosts));
     buf_release(&hosts);
-    return arena_strf(&client.arena,
-                      "(umask 077; mkdir -p ~/.aurora; grep -E '%s' ~/.netrc >>~/" PASSWORDS_FILE
-                      " && sed -Ei --follow-symlinks '/%s/d' ~/.netrc)",
-                      pattern, pattern)
-        .p;
+    return textf("(umask 077; mkdir -p ~/.aurora; grep -E '%s' ~/.netrc >>~/" PASSWORDS_FILE
+                 " && sed -Ei --follow-symlinks '/%s/d' ~/.netrc)",
+                 pattern, pattern);
 }

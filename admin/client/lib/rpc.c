@@ -95,7 +95,7 @@ static enum outcome outcome_of(struct http_exchange *x, struct arena *a, struct 
         buf_addf(&x->error, "%s responded with HTTP status %ld", x->cluster->url, x->status);
         return AWAY;
     }
-    struct str body = { buf_cstr(&x->answer), (uint32_t)x->answer.len };
+    struct str body = buf_str(&x->answer);
     int err = read_answer(body, a, ret);
     if (err == ERR_UNSUPPORTED) {
         buf_addf(&x->error, RPC_UNKNOWN_CALL, x->cluster->url);
@@ -208,9 +208,7 @@ void rpc_print_held_warnings(void)
 
 static void hold_warning(const char *text)
 {
-    text = arena_strf(&client.arena, "%s%s%s", warnings_subject ? warnings_subject : "", warnings_subject ? ": " : "",
-                      text)
-               .p;
+    text = textf("%s%s%s", warnings_subject ? warnings_subject : "", warnings_subject ? ": " : "", text);
     for (uint32_t i = 0; i < held_warnings.n; i++)
         if (strcmp(held_warnings.v[i], text) == 0) return;
     texts_add(&held_warnings, text);
@@ -293,7 +291,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
 
     struct http_exchange request = { .cluster = c,
                                      .path = bound.path && bound.method == method ? bound.path : "/api",
-                                     .body = { buf_cstr(&body), (uint32_t)body.len },
+                                     .body = buf_str(&body),
                                      .content_type = "application/vnd.apache.thrift.json",
                                      .has_secret = method == API_METHOD_SET_SECRET };
     enum status st = send_call(request, m, repeat, a, ret);

@@ -29,8 +29,7 @@ bool timeout_read(const char *text, double least, double most, const char *bound
 {
     bool is_duration = quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, ret_secs);
     if (is_duration && *ret_secs >= least && *ret_secs <= most) return true;
-    buf_addf(why, "'%s' is not a duration %s, such as 90s or 10m", text, bounds);
-    return false;
+    return parse_error(why, "'%s' is not a duration %s, such as 90s or 10m", text, bounds);
 }
 
 void timeout_cancel(void)
@@ -43,8 +42,7 @@ void timeout_set_consequence(const char *consequence)
 {
     /* The handler of the alarm reads the message. */
     unsigned left = alarm(0);
-    message = arena_strf(&client.arena, "%sTimed out after %g s. %s\n", isatty(STDERR_FILENO) ? "\n" : "", limit_secs,
-                         consequence);
+    message = strf("%sTimed out after %g s. %s\n", isatty(STDERR_FILENO) ? "\n" : "", limit_secs, consequence);
     alarm(left);
 }
 

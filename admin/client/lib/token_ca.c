@@ -17,7 +17,7 @@ static const char *file_with(const X509 *certificate)
     BIO *out = BIO_new_fd(fd, BIO_NOCLOSE);
     bool is_written = out && PEM_write_bio_X509(out, certificate) == 1;
     BIO_free(out);
-    if (is_written) return arena_strf(&client.arena, "/proc/self/fd/%d", fd).p;
+    if (is_written) return textf("/proc/self/fd/%d", fd);
     close(fd);
     return NULL;
 }

@@ -320,7 +320,7 @@ static enum status preview(struct cluster *c)
 
 static void print_way_back(const struct api_written_backup *copy)
 {
-    const char *cluster = admin.cluster ? arena_strf(&client.arena, " %s", admin.cluster).p : "";
+    const char *cluster = admin.cluster ? textf(" %s", admin.cluster) : "";
     printf("The replaced state is in %s on %s.\n", one_line(copy->path), one_line(copy->host));
     printf("To go back, put that file into the leader's -backup_dir if it is not there, and run:\n");
     printf("  aurora_admin scheduler_stage_recovery%s %s\n", cluster, one_line(copy->backup_id));

@@ -19,8 +19,7 @@ static const struct option config_options[] = {
 /* NAME='value', with quotes where the shell needs them. */
 static void add_assignment(struct buf *out, const char *name, const char *value)
 {
-    bool plain =
-        *value && !value[strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/@%+=")];
+    bool plain = str_is_alnum_or(str_c(value), "_-.,:/@%+=");
     buf_addf(out, "%sAURORA_CLUSTER_%s", exported ? "export " : "", upper_case(str_c(name)).p);
     buf_adds(out, plain ? "=" : "='");
     for (const char *p = value; *p; p++) {
@@ -55,7 +54,7 @@ static enum status print_config(struct cluster *c)
     add_setting(&out, "auth_mechanism", c->auth_mechanism);
     add_setting(&out, "slave_root", c->slave_root);
     add_setting(&out, "slave_run_directory", c->slave_run_directory);
-    if (c->zk && as_shell) add_assignment(&out, "zk_port", arena_strf(&client.arena, "%d", c->zk_port).p);
+    if (c->zk && as_shell) add_assignment(&out, "zk_port", textf("%d", c->zk_port));
     if (c->zk && !as_shell) buf_addf(&out, ", \"zk_port\": %d", c->zk_port);
     if (!as_shell) buf_addc(&out, '}');
     return print_buf(&out);

@@ -122,7 +122,7 @@ static enum status keep_newer(const struct download *d, const char *path)
     int64_t present_ms = time_of_file(path);
     if (present_ms <= d->timestamp_ms) return STATUS_OK;
 
-    const char *aside = arena_strf(&client.arena, "%s.newer", path).p;
+    const char *aside = textf("%s.newer", path);
     if (present_ms > time_of_file(aside) && rename(path, aside) != 0) return fail_to_write();
     warn("The leader's backup is older than the one that it replaces. The newest one is kept as %s.", aside);
     return STATUS_OK;
@@ -181,14 +181,14 @@ static enum status download(struct cluster *c)
 
     const char *directory = destination;
     if (!is_directory) directory = dirname((char *)arena_str(&client.arena, str_c(destination)).p);
-    char *pattern = (char *)arena_strf(&client.arena, "%s/.partial-backup-XXXXXX", directory).p;
+    char *pattern = (char *)textf("%s/.partial-backup-XXXXXX", directory);
     struct file_draft draft = file_draft_create(pattern);
     if (draft.error) return fail_to_write();
 
     struct download d = { 0 };
     const char *path = destination;
     enum status st = fetch(&d, c, dup(draft.fd));
-    if (!st && is_directory) path = arena_strf(&client.arena, "%s/%s", directory, d.name.p).p;
+    if (!st && is_directory) path = textf("%s/%s", directory, d.name.p);
     if (!st) st = keep_newer(&d, path);
     if (st) {
         file_draft_discard(&draft);

@@ -90,8 +90,7 @@ const struct api_pinned_instances_result *maintenance_find_pinned(struct cluster
         diagnosis_try(c, API_METHOD_GET_PINNED_INSTANCES, &args, &client.arena).pinned_instances_result;
     for (uint32_t i = 0; found && i < found->n_instances; i++) {
         const struct api_pinned_instance *p = &found->instances[i];
-        rpc_skip_warnings_about(
-            arena_strf(&client.arena, "%s/%d", job_key_text(p->job, &client.arena).p, p->instance).p);
+        rpc_skip_warnings_about(textf("%s/%d", job_key_text(p->job, &client.arena).p, p->instance));
     }
     return found ? found : &none;
 }
@@ -103,9 +102,9 @@ void maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts)
         const struct api_pinned_instance *p = &found->instances[i];
         bool waits = p->blocks_drain && !client.even_if_blocked;
         const char *outcome = p->lacks_extra ? "and will be down while it moves" : "and will be down";
-        const char *instance = arena_strf(&client.arena, "%s/%d", job_text(c->name, p->job), p->instance).p;
+        const char *instance = textf("%s/%d", job_text(c->name, p->job), p->instance);
         const char *cure = "";
-        if (!p->blocks_drain) cure = arena_strf(&client.arena, " 'aurora volume move %s' moves both.", instance).p;
+        if (!p->blocks_drain) cure = textf(" 'aurora volume move %s' moves both.", instance);
         warn("%s cannot move from %s%s, %s: %s.%s", instance, one_line(p->host), p->lacks_extra ? " at full size" : "",
              waits ? "so without --even-if-blocked the drain waits" : outcome, one_line(p->reason), cure);
     }
@@ -179,7 +178,7 @@ static void add_mode(struct table_out *t, struct buf *json, const struct node *m
 {
     for (const struct node *h = mode->first; h; h = h->next) {
         struct str host = mode->kind == NODE_OBJECT ? h->name : h->string;
-        const char *tasks = mode->kind == NODE_OBJECT ? arena_strf(&client.arena, "%u", node_count(h)).p : "";
+        const char *tasks = mode->kind == NODE_OBJECT ? textf("%u", node_count(h)) : "";
         buf_addf(json, "%s\"%.*s\":\"%.*s\"", json->len > 1 ? "," : "", STR_ARG(host), STR_ARG(mode->name));
         table_row(t, arena_str(&client.arena, host).p, arena_str(&client.arena, mode->name).p, tasks, NULL);
     }

@@ -7,7 +7,6 @@
 #include "admin/client/verbs.h"
 #include "core/store/task_status.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 static bool parse_statuses(const char *text, void *to, struct buf *why)
@@ -105,7 +104,7 @@ static enum status print_task(const struct api_scheduled_task *t)
     struct buf json = { 0 }, out = { 0 };
     enum status st = STATUS_OK;
     json_write(&json, &api_scheduled_task_desc, t, JSON_PLAIN);
-    const struct node *task = node_read((struct str){ buf_cstr(&json), (uint32_t)json.len }, &a);
+    const struct node *task = node_read(buf_str(&json), &a);
     for (const char *p = q.format; *p && !st; p++) {
         const char *end = *p == '%' ? strchr(p + 1, '%') : NULL;
         struct str name = { p + 1, end ? (uint32_t)(end - p) - 1 : 0 };

@@ -19,8 +19,7 @@ static bool parse_size(const char *text, void *to, struct buf *why)
         *(int64_t *)to = (int64_t)mb;
         return true;
     }
-    buf_addf(why, "'%s' is not a size with a unit, such as 512MB or 4GB", text);
-    return false;
+    return parse_error(why, "'%s' is not a size with a unit, such as 512MB or 4GB", text);
 }
 
 static bool parse_cpus(const char *text, void *to, struct buf *why)

@@ -67,7 +67,7 @@ static enum status list_replicas(void)
         const struct api_replica *r = &g->replicas[i];
         table_row(&table, one_line(r->id), r->name.n ? one_line(r->name) : "-",
                   enum_words(&api_replica_state_enum, r->state), r->leads ? "yes" : "no",
-                  count_text(r->has_lag, r->lag), arena_strf(&client.arena, "%d", r->features).p, NULL);
+                  count_text(r->has_lag, r->lag), textf("%d", r->features), NULL);
     }
     for (int32_t i = 0; i < g->vacancies && i < 2 * LIMIT_LOG_QUORUM; i++)
         table_row(&table, "-", "-", "vacant", "no", "-", "-", NULL);
@@ -168,8 +168,8 @@ static enum status admit_newcomer(const uint32_t *old_id)
     if (st) return st;
 
     const char *done = is_voter(before, id) ? "is a voter already" : "is a voter now";
-    if (old_id) done = arena_strf(&client.arena, "has replaced %s, whose scheduler exits if it still runs", old_name).p;
-    return report_change(arena_strf(&client.arena, "%s %s.", new_name, done).p, r->result->replica_group);
+    if (old_id) done = textf("has replaced %s, whose scheduler exits if it still runs", old_name);
+    return report_change(textf("%s %s.", new_name, done), r->result->replica_group);
 }
 
 static enum status add_replica(void)
@@ -214,7 +214,7 @@ static enum status remove_replica(void)
 
     const char *state = is_voter(before, id) ? "has been removed. Its scheduler exits; disable its service"
                                              : "is not a voter, so nothing has changed";
-    return remove_voter(replica_id_text(id, &client.arena), arena_strf(&client.arena, "%s %s.", old_name, state).p);
+    return remove_voter(replica_id_text(id, &client.arena), textf("%s %s.", old_name, state));
 }
 
 static const struct option remove_options[] = {
@@ -247,8 +247,7 @@ static enum status replace_replica(void)
     buf_release(&unread);
     bool is_old_gone = err == ERR_NOT_FOUND || (!err && !replica_with_id(g, old_id));
     if (is_old_gone && is_voter(g, new_id) && !g->open)
-        return report_change(
-            arena_strf(&client.arena, "%s is a voter already, and no replica is named %s.", new_name, old_name).p, g);
+        return report_change(textf("%s is a voter already, and no replica is named %s.", new_name, old_name), g);
 
     st = find_replica(old_name, REPLICA_KIND_VOTER, &g, &old_id);
     return st ? st : admit_newcomer(&old_id);

@@ -3,7 +3,6 @@
 #include "admin/client/operator/admin.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
-#include "core/base/alloc.h"
 
 #include <stdio.h>
 

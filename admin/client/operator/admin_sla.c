@@ -39,23 +39,20 @@ bool parse_percentage(const char *text, void *to, struct buf *why)
         *(double *)to = v;
         return true;
     }
-    buf_addf(why, "'%s' is not a percentage greater than 0 and at most 100", text);
-    return false;
+    return parse_error(why, "'%s' is not a percentage greater than 0 and at most 100", text);
 }
 
 bool parse_duration(const char *text, void *to, struct buf *why)
 {
     if (duration_read(str_c(text), to)) return true;
-    buf_addf(why, "'%s' is not a duration, such as 30s, 1h30m or 7d", text);
-    return false;
+    return parse_error(why, "'%s' is not a duration, such as 30s, 1h30m or 7d", text);
 }
 
 bool parse_grouping(const char *text, void *to, struct buf *why)
 {
     *(bool *)to = strcmp(text, "none") == 0;
     if (*(bool *)to || strcmp(text, "by_host") == 0) return true;
-    buf_addf(why, "unknown grouping '%s': choose from by_host,none", text);
-    return false;
+    return parse_error(why, "unknown grouping '%s': choose from by_host,none", text);
 }
 
 /* ---- tasks ---- */
@@ -195,10 +192,10 @@ static void print_table(const struct sla_effects *l, bool only_unsafe)
     table_row(&t, "HOST", "JOB", "STAYS UP", "SAFE", NULL);
     for (uint32_t i = 0; i < l->n; i++) {
         const struct sla_effect *e = &l->v[i];
-        const char *later = e->safe_in < 0 ? "no" : arena_strf(&client.arena, "in %s", duration_text(e->safe_in)).p;
+        const char *later = e->safe_in < 0 ? "no" : textf("in %s", duration_text(e->safe_in));
         if (only_unsafe && e->safe) continue;
-        table_row(&t, arena_str(&client.arena, e->host).p, e->job,
-                  arena_strf(&client.arena, "%.2f %%", e->percentage).p, e->safe ? "yes" : later, NULL);
+        table_row(&t, arena_str(&client.arena, e->host).p, e->job, textf("%.2f %%", e->percentage),
+                  e->safe ? "yes" : later, NULL);
     }
     table_print(&t);
 }

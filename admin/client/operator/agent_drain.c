@@ -136,8 +136,7 @@ static enum status drain(void)
     rpc_print_warnings(dry);
     if (client.dry_run) {
         plan_print_steps(dry->plan);
-        const char *words =
-            arena_strf(&client.arena, "would be drained, which stops %s in all", plural(moving.n, "task")).p;
+        const char *words = textf("would be drained, which stops %s in all", plural(moving.n, "task"));
         print_result(&hosts, "UNCHANGED", words, n_down);
         return STATUS_OK;
     }

@@ -2,7 +2,6 @@
 #include "admin/client/operator/check.h"
 
 #include "admin/client/job/backup_ages.h"
-#include "admin/client/lib/output.h"
 #include "admin/client/lib/passwords.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/verbs.h"
@@ -104,12 +103,12 @@ static void find_in_feature(struct check *c, uint32_t feature)
 
         /* Its name suggests that jobs cannot keep data. */
         if (cell->state == CELL_OFF && strcmp(name, "volumes") == 0)
-            check_add_finding(c, LEVEL_NOTE, NULL,
-                              "volumes: off; jobs cannot mount any path of the host that they choose, which would need "
-                              "%s. This does not affect \"data\" and \"storage\".",
-                              cell->reason);
+            check_note(c,
+                       "volumes: off; jobs cannot mount any path of the host that they choose, which would need "
+                       "%s. This does not affect \"data\" and \"storage\".",
+                       cell->reason);
         else if (cell->state == CELL_OFF)
-            check_add_finding(c, LEVEL_NOTE, NULL, "%s: off; the scheduler would need %s.", name, cell->reason);
+            check_note(c, "%s: off; the scheduler would need %s.", name, cell->reason);
     }
 }
 
@@ -120,7 +119,7 @@ static void find_in_agents(struct check *c)
         if (*a->problem) check_add_finding(c, LEVEL_WARNING, a->host, "The agent %s.", a->problem);
         n_usable += a->is_active && a->cells[0].state != CELL_MISSING && a->cells[0].state != CELL_FAILED;
     }
-    if (!n_usable) check_add_finding(c, LEVEL_CRITICAL, NULL, "None of these agents can run a task.");
+    if (!n_usable) check_critical(c, "None of these agents can run a task.");
 
     for (uint32_t feature = 0; feature < c->n_features; feature++) find_in_feature(c, feature);
 }
@@ -135,20 +134,17 @@ static void find_in_access(struct check *c)
 {
     const char *move = c->cluster->url ? passwords_move_command(c->cluster->url) : NULL;
     if (move)
-        check_add_finding(c, LEVEL_NOTE, NULL,
-                          "access: the operator's password is in ~/.netrc, from where other programs send it to any "
-                          "port of the host, such as a job's. To move it, run: %s",
-                          move);
+        check_note(c,
+                   "access: the operator's password is in ~/.netrc, from where other programs send it to any "
+                   "port of the host, such as a job's. To move it, run: %s",
+                   move);
     for (const struct check_scheduler *s = c->schedulers; s < c->schedulers + c->n_schedulers; s++)
-        if (is_open(s->access))
-            check_add_finding(c, LEVEL_NOTE, NULL, "access: scheduler %s can be read without a login.", s->address);
+        if (is_open(s->access)) check_note(c, "access: scheduler %s can be read without a login.", s->address);
     if (c->accepts_plain_logins)
-        check_add_finding(
-            c, LEVEL_NOTE, NULL,
-            "access: the schedulers accept passwords and secrets over plain HTTP. 'make-bundles --strict' "
-            "sets up HTTPS, and logins for ZooKeeper; see docs/reference/access.md#the-clusters-credentials.");
-    if (is_open(c->master_access))
-        check_add_finding(c, LEVEL_NOTE, NULL, "access: master %s can be read without a login.", c->master_address);
+        check_note(c,
+                   "access: the schedulers accept passwords and secrets over plain HTTP. 'make-bundles --strict' "
+                   "sets up HTTPS, and logins for ZooKeeper; see docs/reference/access.md#the-clusters-credentials.");
+    if (is_open(c->master_access)) check_note(c, "access: master %s can be read without a login.", c->master_address);
     for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++) {
         if (is_open(a->access))
             check_add_finding(c, LEVEL_NOTE, a->host,
@@ -171,10 +167,8 @@ static void find_in_backups(struct check *c)
     if (!r->result->volumes_result) return;
 
     struct texts ages = backup_ages(c->cluster, r->result->volumes_result);
-    for (uint32_t i = 0; i < ages.n && i < MOST_SHOWN; i++)
-        check_add_finding(c, LEVEL_NOTE, NULL, "off-site: %s", ages.v[i]);
-    if (ages.n > MOST_SHOWN)
-        check_add_finding(c, LEVEL_NOTE, NULL, "off-site: 'aurora volume list' shows %u more.", ages.n - MOST_SHOWN);
+    for (uint32_t i = 0; i < ages.n && i < MOST_SHOWN; i++) check_note(c, "off-site: %s", ages.v[i]);
+    if (ages.n > MOST_SHOWN) check_note(c, "off-site: 'aurora volume list' shows %u more.", ages.n - MOST_SHOWN);
 }
 
 /* ---- the subcommand ---- */
@@ -193,9 +187,8 @@ static void check_cluster(struct check *c, const struct hosts *hosts)
         if (!hosts->n) find_in_backups(c);
         if (!hosts->n) check_environments(c);
         if (!o.probe)
-            check_add_finding(c, LEVEL_NOTE, NULL,
-                              "Only versions, flags and addresses were checked. --probe runs tasks, which also shows "
-                              "that agents reach the scheduler.");
+            check_note(c, "Only versions, flags and addresses were checked. --probe runs tasks, which also shows "
+                          "that agents reach the scheduler.");
     }
     check_print(c);
 }

@@ -78,6 +78,11 @@ struct check {
 /* `host` may be NULL. Findings with the same message are merged. */
 void check_add_finding(struct check *c, enum finding_level level, const char *host, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
+/* The same for a finding about no host. */
+#define check_note(c, ...) check_add_finding(c, LEVEL_NOTE, NULL, __VA_ARGS__)
+#define check_warning(c, ...) check_add_finding(c, LEVEL_WARNING, NULL, __VA_ARGS__)
+#define check_unknown(c, ...) check_add_finding(c, LEVEL_UNKNOWN, NULL, __VA_ARGS__)
+#define check_critical(c, ...) check_add_finding(c, LEVEL_CRITICAL, NULL, __VA_ARGS__)
 enum finding_level check_level(const struct check *c);
 
 /* Keeps only the agents on these hosts, if there are any. Returns false, after a finding, if the cluster cannot run

@@ -66,8 +66,7 @@ static void print_table(const struct check *c, const struct column *columns, uin
     const char *cells[TABLE_COLUMNS] = { 0 }; /* the first NULL ends a row */
     for (uint32_t i = 0; i < n; i++) {
         cells[i] = columns[i].first->host;
-        if (columns[i].n_agents > 1)
-            cells[i] = arena_strf(&client.arena, "%s +%u", cells[i], columns[i].n_agents - 1).p;
+        if (columns[i].n_agents > 1) cells[i] = textf("%s +%u", cells[i], columns[i].n_agents - 1);
     }
     table_row(&table, "FEATURE", cells[0], cells[1], cells[2], cells[3], NULL);
 

@@ -5,7 +5,6 @@
 #include "admin/client/operator/probe_run.h"
 #include "core/json/write.h"
 
-#include <stdlib.h>
 #include <unistd.h>
 
 enum {
@@ -138,8 +137,7 @@ static struct str write_job_file(const struct probing *p, const struct probe_job
 {
     struct buf out = { 0 };
     json_begin_object(&out);
-    json_add_string_field(&out, "job",
-                          arena_strf(&client.arena, "%s/%s/%s", key->role.p, key->environment.p, key->name.p));
+    json_add_string_field(&out, "job", strf("%s/%s/%s", key->role.p, key->environment.p, key->name.p));
     json_add_bool_field(&out, "service", false);
     json_add_bool_field(&out, "one_off", true);
     json_add_raw_field(&out, "cpus", "0.05");
@@ -182,15 +180,15 @@ static void add_probes(struct probing *p, struct check_agent *agent)
         const struct probe_job *job = find_job(c->features[i]);
         if (!job || (own[i].state != CELL_OK && own[i].state != CELL_UNKNOWN)) continue;
         if (job->input != NEEDS_NOTHING && !input_of(p->options, job)) {
-            check_add_finding(c, LEVEL_NOTE, NULL, "%s: not probed without %s.", job->feature,
-                              job->input == NEEDS_IMAGE ? "--image" : "--secret");
+            check_note(c, "%s: not probed without %s.", job->feature,
+                       job->input == NEEDS_IMAGE ? "--image" : "--secret");
             continue;
         }
 
         struct probe *probe = &p->probes[p->n_probes];
         probe->job = (struct api_job_key){ .role = str_c(p->options->role),
                                            .environment = str_c(p->options->environment),
-                                           .name = arena_strf(&client.arena, "%s-%u", p->prefix, p->n_probes) };
+                                           .name = strf("%s-%u", p->prefix, p->n_probes) };
         probe->file = write_job_file(p, job, &probe->job, agent);
         probe->goal = job->goal;
         probe->after = first;
@@ -218,11 +216,11 @@ static void take_result(struct check *c, const struct probe *probe, struct targe
 void check_probe(struct check *c, const struct probe_options *options)
 {
     /* A random name, so that any number of checks can run. */
-    struct probing p = { c, options, .prefix = arena_strf(&client.arena, "check-%.8s", client_random_id().p).p };
+    struct probing p = { c, options, .prefix = textf("check-%.8s", client_random_id().p) };
 
     choose_agents(&p);
     if (!p.n_agents) {
-        check_add_finding(c, LEVEL_WARNING, NULL, "No agent can be probed.");
+        check_warning(c, "No agent can be probed.");
         return;
     }
 
@@ -230,18 +228,16 @@ void check_probe(struct check *c, const struct probe_options *options)
     p.targets = ARENA_ARRAY(&client.arena, struct target, (size_t)p.n_agents * c->n_features);
     for (uint32_t i = 0; i < p.n_agents; i++) add_probes(&p, p.agents[i]);
 
-    const char *jobs = arena_strf(&client.arena, "%s/%s/%s-*", options->role, options->environment, p.prefix).p;
+    const char *jobs = textf("%s/%s/%s-*", options->role, options->environment, p.prefix);
     if (isatty(STDERR_FILENO)) say("Probing %s with the jobs %s.", plural(p.n_agents, "agent"), jobs);
     enum probes_end end = probes_run(c->cluster, p.probes, p.n_probes, c->timeout_ms);
     for (uint32_t i = 0; i < p.n_probes; i++) take_result(c, &p.probes[i], p.targets[i]);
 
     if (end == PROBES_BROKEN)
-        check_add_finding(c, LEVEL_UNKNOWN, NULL,
-                          "The probes (%s) did not complete: the scheduler denied a call, or stopped responding.",
-                          jobs);
+        check_unknown(c, "The probes (%s) did not complete: the scheduler denied a call, or stopped responding.", jobs);
     if (end == PROBES_NOT_REMOVED)
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "The jobs %s or their volumes are not removed yet. If they remain, use 'aurora job killall', "
-                          "'aurora volume delete' and 'aurora job forget'.",
-                          jobs);
+        check_warning(c,
+                      "The jobs %s or their volumes are not removed yet. If they remain, use 'aurora job killall', "
+                      "'aurora volume delete' and 'aurora job forget'.",
+                      jobs);
 }

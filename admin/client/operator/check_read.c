@@ -47,12 +47,11 @@ static struct page wait_for_report(struct check *c, const char *inquiry)
     struct wait w = { .pause_ms = POLL_MS, .growth_percent = 50, .max_pause_ms = LONGEST_POLL_MS };
     for (w.limit_ms = FAILOVER_MS; wait_round(&w);) {
         bool is_late = wait_elapsed_ms(&w) >= c->timeout_ms;
-        const char *path =
-            is_late ? "/api/v1/check" : arena_strf(&client.arena, "/api/v1/check?%s=%.0f", inquiry, round).p;
+        const char *path = is_late ? "/api/v1/check" : textf("/api/v1/check?%s=%.0f", inquiry, round);
         page = get_page(c->cluster, path, REQUEST_MS);
         if (is_late && page.status == 200)
-            check_add_finding(c, LEVEL_WARNING, NULL, "The scheduler has not asked all %s within --timeout.",
-                              strcmp(inquiry, "survey") == 0 ? "agents" : "servers");
+            check_warning(c, "The scheduler has not asked all %s within --timeout.",
+                          strcmp(inquiry, "survey") == 0 ? "agents" : "servers");
         if (is_late) break;
 
         if (page.status == 202) {
@@ -74,24 +73,23 @@ static const struct node *fetch_report(struct check *c, const char *inquiry)
     if (page.status == 200 && node_member(page.root, "groups") && member_first(page.root, "features")) return page.root;
 
     if (page.is_untrusted)
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "%s", page.error);
+        check_unknown(c, "%s", page.error);
     else if (page.status == 0)
-        check_add_finding(c, LEVEL_CRITICAL, NULL, "No scheduler responds: %s", page.error);
+        check_critical(c, "No scheduler responds: %s", page.error);
     else if (is_absent(page))
-        check_add_finding(c, LEVEL_CRITICAL, NULL,
-                          "No scheduler leads (HTTP status %ld). A leader needs a quorum and the Mesos master; see the "
-                          "schedulers' logs.",
-                          page.status);
+        check_critical(c,
+                       "No scheduler leads (HTTP status %ld). A leader needs a quorum and the Mesos master; see the "
+                       "schedulers' logs.",
+                       page.status);
     else if (*page.error)
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "%s", page.error);
+        check_unknown(c, "%s", page.error);
     else if (page.status == 401 || page.status == 403)
-        check_add_finding(
-            c, LEVEL_UNKNOWN, NULL,
+        check_unknown(
+            c,
             "The scheduler denied access (HTTP status %ld). Check its credentials in ~/.aurora/passwords or ~/.netrc.",
             page.status);
     else
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "The scheduler has no check (HTTP status %ld). Is it Java Aurora?",
-                          page.status);
+        check_unknown(c, "The scheduler has no check (HTTP status %ld). Is it Java Aurora?", page.status);
     return NULL;
 }
 
@@ -102,8 +100,7 @@ static void compare_flags(struct check *c, const struct node *with, const struct
 {
     for (const struct node *off = member_first(without, "off"); off; off = off->next)
         if (off->kind == NODE_STRING && !node_member(node_member(with, "off"), off->name.p))
-            check_add_finding(c, LEVEL_WARNING, NULL, "Scheduler %s lacks %s, which another one has.", name,
-                              off->string.p);
+            check_warning(c, "Scheduler %s lacks %s, which another one has.", name, off->string.p);
 }
 
 static void read_other_scheduler(struct check *c, const char *origin, const struct node *leader)
@@ -118,12 +115,11 @@ static void read_other_scheduler(struct check *c, const char *origin, const stru
 
     /* Only the leader's address may be open to clients. The count of voters tells whether a scheduler is down. */
     if (!*release && page.status != 404) {
-        check_add_finding(c, LEVEL_NOTE, NULL, "The release and flags of scheduler %s cannot be read from here.",
-                          origin);
+        check_note(c, "The release and flags of scheduler %s cannot be read from here.", origin);
         return;
     }
     if (strcmp(release, c->schedulers[0].release) != 0)
-        check_add_finding(c, LEVEL_WARNING, NULL, "Scheduler %s has another release than the leader.", origin);
+        check_warning(c, "Scheduler %s has another release than the leader.", origin);
     if (!*release) return;
     compare_flags(c, leader, page.root, origin);
     compare_flags(c, page.root, leader, c->schedulers[0].address);
@@ -145,7 +141,7 @@ static void read_schedulers(struct check *c, const struct node *report)
     c->accepts_plain_logins =
         strcmp(c->schedulers[0].access, "closed") == 0 && *https && strcmp(https, "required") != 0;
     if (strcmp(member_string(report, "backups").p, "off") == 0)
-        check_add_finding(c, LEVEL_NOTE, NULL, "backups: off; the scheduler would need -backup_dir.");
+        check_note(c, "backups: off; the scheduler would need -backup_dir.");
 }
 
 /* ---- the master ---- */
@@ -160,13 +156,13 @@ static bool read_master(struct check *c, const struct node *report)
     c->master_access = member_string(master, "access").p;
 
     if (!*c->master_address) {
-        check_add_finding(c, LEVEL_CRITICAL, NULL, "The scheduler finds no Mesos master; check -mesos_master_address.");
+        check_critical(c, "The scheduler finds no Mesos master; check -mesos_master_address.");
         return false;
     }
     if (member_number(report, "registered") == 0) {
-        check_add_finding(
-            c, LEVEL_CRITICAL, NULL, "The scheduler is not registered with the master %s. %s", c->master_address,
-            *problem ? problem : "The master must reach it at LIBPROCESS_IP and LIBPROCESS_PORT; see both logs.");
+        check_critical(c, "The scheduler is not registered with the master %s. %s", c->master_address,
+                       *problem ? problem
+                                : "The master must reach it at LIBPROCESS_IP and LIBPROCESS_PORT; see both logs.");
         return false;
     }
 
@@ -239,10 +235,9 @@ static const char *with_subject(const struct node *n, const char *text)
     const struct node *job = node_member(n, "job");
     struct str line = str_c(text);
     if (job)
-        line = arena_strf(&client.arena, "%s/%s/%s: %s", member_string(job, "role").p,
-                          member_string(job, "environment").p, member_string(job, "name").p, text);
-    if (node_member(n, "scheduler"))
-        line = arena_strf(&client.arena, "Scheduler %s: %s", member_string(n, "scheduler").p, text);
+        line = strf("%s/%s/%s: %s", member_string(job, "role").p, member_string(job, "environment").p,
+                    member_string(job, "name").p, text);
+    if (node_member(n, "scheduler")) line = strf("Scheduler %s: %s", member_string(n, "scheduler").p, text);
     return line.p;
 }
 
@@ -263,14 +258,12 @@ void check_read_problems(struct check *c, const struct hosts *only)
 {
     struct page page = get_page(c->cluster, "/api/v1/getClusterStatus", REQUEST_MS);
     const struct node *status = node_member(node_member(page.root, "result"), "clusterStatusResult");
-    if (!status)
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "The leader's problems cannot be read (HTTP status %ld).",
-                          page.status);
+    if (!status) check_unknown(c, "The leader's problems cannot be read (HTTP status %ld).", page.status);
     for (const struct node *n = member_first(status, "problems"); n; n = n->next) read_problem(c, n, only);
     if (only->n) return;
 
     if (member_number(status, "omittedProblems") > 0)
-        check_add_finding(c, LEVEL_NOTE, NULL, "Further problems: %.0f.", member_number(status, "omittedProblems"));
+        check_note(c, "Further problems: %.0f.", member_number(status, "omittedProblems"));
     for (const struct node *n = member_first(status, "notices"); n; n = n->next)
         check_add_finding(c, member_number(n, "isWarning") > 0 ? LEVEL_WARNING : LEVEL_NOTE, NULL, "%s",
                           with_subject(n, member_string(n, "message").p));
@@ -303,9 +296,8 @@ const struct node *check_read_servers(struct check *c)
 void check_zookeeper_repair(struct check *c, const struct node *report)
 {
     if (member_number(report, "zookeeperNeedsRepair") > 0)
-        check_add_finding(c, LEVEL_NOTE, NULL,
-                          "ZooKeeper needs a repair: its lines server.N have names instead of addresses, so a server "
-                          "may not rejoin after a reboot. Run 'sudo aurora-setup upgrade'.");
+        check_note(c, "ZooKeeper needs a repair: its lines server.N have names instead of addresses, so a server "
+                      "may not rejoin after a reboot. Run 'sudo aurora-setup upgrade'.");
 }
 
 bool check_read(struct check *c, const struct hosts *only)
@@ -321,8 +313,7 @@ bool check_read(struct check *c, const struct hosts *only)
     if (c->n_agents) return true;
 
     /* With --hosts, the cluster may well have others. */
-    check_add_finding(c, LEVEL_CRITICAL, NULL, "%s",
-                      only->n ? "No agent matches --hosts."
-                              : "There is no agent to run a task. Start one, or see its log.");
+    check_critical(
+        c, "%s", only->n ? "No agent matches --hosts." : "There is no agent to run a task. Start one, or see its log.");
     return false;
 }

@@ -3,7 +3,6 @@
 #include "admin/client/job/job_reports.h"
 #include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/keys.h"
-#include "admin/client/lib/output.h"
 #include "admin/client/operator/check.h"
 #include "admin/client/update/updates.h"
 #include "core/base/group_features.h"
@@ -42,7 +41,7 @@ static struct api_result ask(struct check *c, enum api_method method, const void
     if (known[method] && method != API_METHOD_GET_CONFIG_SUMMARY) return *known[method];
     has_failed_call = rpc_ask(c->cluster, method, args, RPC_REPEAT, &client.arena, &r) != STATUS_OK;
     if (has_failed_call)
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "The scheduler's state could not be read.");
+        check_unknown(c, "The scheduler's state could not be read.");
     else
         return *(known[method] = r->result);
     return (struct api_result){ 0 };
@@ -54,8 +53,8 @@ static bool may_list(struct check *c, enum api_method method, const char *things
 {
     const struct api_login *login = ask(c, API_METHOD_GET_LOGIN, &(struct api_get_login_args){ 0 }).login;
     if (!login) return false;
-    if (names_have(login->methods, login->n_methods, str_c(api_methods[method].name))) return true;
-    check_add_finding(c, LEVEL_UNKNOWN, NULL, "%s would be lost, if there are any. You may not list them.", things);
+    if (strs_contain(login->methods, login->n_methods, str_c(api_methods[method].name))) return true;
+    check_unknown(c, "%s would be lost, if there are any. You may not list them.", things);
     return false;
 }
 
@@ -66,8 +65,7 @@ static void find_in_tokens(struct check *c)
         ask(c, API_METHOD_LIST_TOKENS, &(struct api_list_tokens_args){ 0 }).tokens_result;
     for (uint32_t i = 0; all && i < all->n_tokens; i++) {
         const struct api_token *t = &all->tokens[i];
-        if (t->state == API_TOKEN_STATE_VALID)
-            check_add_finding(c, LEVEL_WARNING, NULL, "The token %s would stop working.", t->name.p);
+        if (t->state == API_TOKEN_STATE_VALID) check_warning(c, "The token %s would stop working.", t->name.p);
     }
 }
 
@@ -78,14 +76,11 @@ static void find_in_applications(struct check *c)
     for (uint32_t i = 0; all && i < all->n_applications; i++) {
         const struct api_application *app = &all->applications[i];
         const char *name = job_text(c->cluster->name, app->key);
-        if (app->destroying)
-            check_add_finding(c, LEVEL_WARNING, NULL, "The destruction of %s would stop halfway. Let it end first.",
-                              name);
+        if (app->destroying) check_warning(c, "The destruction of %s would stop halfway. Let it end first.", name);
         if (app->active_release)
-            check_add_finding(c, LEVEL_WARNING, NULL, "Release %d of %s would stop halfway. Let it end first.",
-                              app->active_release, name);
+            check_warning(c, "Release %d of %s would stop halfway. Let it end first.", app->active_release, name);
         else
-            check_add_finding(c, LEVEL_NOTE, NULL, "The releases of %s would be lost; its jobs stay.", name);
+            check_note(c, "The releases of %s would be lost; its jobs stay.", name);
     }
 }
 
@@ -95,8 +90,8 @@ static void find_in_secrets(struct check *c)
         ask(c, API_METHOD_LIST_SECRETS, &(struct api_list_secrets_args){ 0 }).secrets_result;
     for (uint32_t i = 0; all && i < all->n_secrets; i++) {
         const struct api_secret_summary *s = &all->secrets[i];
-        check_add_finding(c, LEVEL_WARNING, NULL, "The stored secret %s would be lost. Keep a backup and its key.",
-                          secret_path(s->role, s->environment, s->name, &client.arena));
+        check_warning(c, "The stored secret %s would be lost. Keep a backup and its key.",
+                      secret_path(s->role, s->environment, s->name, &client.arena));
     }
 }
 
@@ -108,13 +103,12 @@ static void find_in_volumes(struct check *c, const struct api_volumes_result *al
 
         /* Java Aurora takes a volume for reserved disk. One that is in use is offered when its task terminates. */
         if (!v->other_role)
-            check_add_finding(c, LEVEL_WARNING, NULL,
-                              "Java Aurora would give the volume of %s/%d to any job. Change -mesos_role first, or "
-                              "delete the volume.",
-                              job, v->instance);
+            check_warning(c,
+                          "Java Aurora would give the volume of %s/%d to any job. Change -mesos_role first, or "
+                          "delete the volume.",
+                          job, v->instance);
         else
-            check_add_finding(c, LEVEL_NOTE, NULL, "The record of the volume of %s/%d would be lost; its data stays.",
-                              job, v->instance);
+            check_note(c, "The record of the volume of %s/%d would be lost; its data stays.", job, v->instance);
     }
 }
 
@@ -122,17 +116,14 @@ static void find_in_transfers(struct check *c, const struct api_volumes_result *
 {
     for (uint32_t i = 0; all && i < all->n_transfers; i++)
         if (!transfer_has_ended(&all->transfers[i]))
-            check_add_finding(c, LEVEL_WARNING, NULL, "The transfer of the volume of %s would fail.",
-                              data_name(c->cluster, all->transfers[i].job, all->transfers[i].instance));
+            check_warning(c, "The transfer of the volume of %s would fail.",
+                          data_name(c->cluster, all->transfers[i].job, all->transfers[i].instance));
     for (uint32_t i = 0; all && i < all->n_directories; i++) {
         const struct api_shared_directory *d = &all->directories[i];
         const char *name = job_text(c->cluster->name, d->key);
-        if (d->deletion_id.p)
-            check_add_finding(c, LEVEL_WARNING, NULL, "The deleted shared directory %s would keep its files.", name);
-        if (d->lost)
-            check_add_finding(c, LEVEL_WARNING, NULL, "Jobs would start without the lost shared directory %s.", name);
-        if (d->n_copies)
-            check_add_finding(c, LEVEL_NOTE, NULL, "The spares of the shared directory %s would stay, unlisted.", name);
+        if (d->deletion_id.p) check_warning(c, "The deleted shared directory %s would keep its files.", name);
+        if (d->lost) check_warning(c, "Jobs would start without the lost shared directory %s.", name);
+        if (d->n_copies) check_note(c, "The spares of the shared directory %s would stay, unlisted.", name);
     }
 }
 
@@ -141,20 +132,19 @@ static void find_in_copies(struct check *c, const struct api_volumes_result *all
     for (uint32_t i = 0; all && all->offsite && i < all->offsite->n_items; i++) {
         const struct api_offsite_item *item = &all->offsite->items[i];
         if (item->job && item->dump)
-            check_add_finding(c, LEVEL_WARNING, NULL,
-                              "The newest copy of %s is a dump, which could not be restored. Copy its files first, "
-                              "with 'aurora volume backup --stop'.",
-                              data_name(c->cluster, item->job, item->instance));
+            check_warning(c,
+                          "The newest copy of %s is a dump, which could not be restored. Copy its files first, "
+                          "with 'aurora volume backup --stop'.",
+                          data_name(c->cluster, item->job, item->instance));
         else if (item->job && item->rehearsed)
-            check_add_finding(c, LEVEL_NOTE, NULL, "The dumps of %s would no longer be rehearsed.",
-                              data_name(c->cluster, item->job, item->instance));
+            check_note(c, "The dumps of %s would no longer be rehearsed.",
+                       data_name(c->cluster, item->job, item->instance));
     }
 
     for (uint32_t i = 0; all && i < all->n_directories; i++)
         if (all->directories[i].spare_id.p)
-            check_add_finding(c, LEVEL_WARNING, NULL,
-                              "The deleted shared directory %s would not become a spare. Let its deletion end first.",
-                              job_text(c->cluster->name, all->directories[i].key));
+            check_warning(c, "The deleted shared directory %s would not become a spare. Let its deletion end first.",
+                          job_text(c->cluster->name, all->directories[i].key));
 }
 
 static void find_in_deleted_secrets(struct check *c)
@@ -163,8 +153,8 @@ static void find_in_deleted_secrets(struct check *c)
     const struct api_secrets_result *all =
         ask(c, API_METHOD_LIST_SECRETS, &(struct api_list_secrets_args){ 0 }).secrets_result;
     for (uint32_t i = 0; all && i < all->n_deleted; i++)
-        check_add_finding(
-            c, LEVEL_WARNING, NULL, "The deleted secret %s could no longer be restored.",
+        check_warning(
+            c, "The deleted secret %s could no longer be restored.",
             secret_path(all->deleted[i].role, all->deleted[i].environment, all->deleted[i].name, &client.arena));
 }
 
@@ -177,12 +167,11 @@ static void find_ignored_fields(struct check *c, const char *job, const struct a
                                              { OPTION_RESTART_AFTER, "health.restart_after" } };
     for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++)
         if (task_option(task, fields[i][0]).p)
-            check_add_finding(c, LEVEL_WARNING, NULL, "%s would start without its \"%s\".", job, fields[i][1]);
+            check_warning(c, "%s would start without its \"%s\".", job, fields[i][1]);
 
     if (task_option(task, OPTION_HEALTH_UNLIMITED).p)
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "%s has unlimited \"health.failures\", so its updates would wait for an unhealthy instance.",
-                          job);
+        check_warning(c, "%s has unlimited \"health.failures\", so its updates would wait for an unhealthy instance.",
+                      job);
 }
 
 static void find_in_config(struct check *c, const struct api_task_config *task)
@@ -191,18 +180,16 @@ static void find_in_config(struct check *c, const struct api_task_config *task)
 
     const char *job = job_text(c->cluster->name, task->job);
     if (executor_runs_command(task->executor_config))
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "%s would no longer start. A job without \"executor\" is not supported there.", job);
+        check_warning(c, "%s would no longer start. A job without \"executor\" is not supported there.", job);
     else if (launch_plan_make(task, &client.arena)->secrets.n)
-        check_add_finding(c, LEVEL_WARNING, NULL, "%s would start without its secrets.", job);
+        check_warning(c, "%s would start without its secrets.", job);
     else
         find_ignored_fields(c, job, task);
 
     if (task_option(task, OPTION_DATA_BACKUP).p)
-        check_add_finding(c, LEVEL_WARNING, NULL, "The volumes of %s would no longer be copied off-site.", job);
+        check_warning(c, "The volumes of %s would no longer be copied off-site.", job);
     if (task_has_routes(task))
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "Edges would no longer follow the instances of %s, and its certificates would be lost.", job);
+        check_warning(c, "Edges would no longer follow the instances of %s, and its certificates would be lost.", job);
 }
 
 /* The instances of a job may have several configs. */
@@ -246,9 +233,8 @@ static void find_in_jobs(struct check *c)
 
         bool is_stopped = s->has_reason_code && s->reason_code == API_JOB_REASON_STOPPED;
         if (is_stopped)
-            check_add_finding(c, LEVEL_WARNING, NULL,
-                              "The stopped job %s would be lost. Save it with 'aurora job export'.",
-                              job_text(c->cluster->name, s->job->key));
+            check_warning(c, "The stopped job %s would be lost. Save it with 'aurora job export'.",
+                          job_text(c->cluster->name, s->job->key));
         else if (s->job->cron_schedule.n)
             find_in_config(c, s->job->task_config);
     }
@@ -259,7 +245,7 @@ static void find_in_jobs(struct check *c)
 static bool mentions(const struct api_task_config *task, const char *host, int32_t port)
 {
     struct str text = executor_data(task->executor_config, &client.arena);
-    const char *port_text = arena_strf(&client.arena, ":%d", port).p;
+    const char *port_text = textf(":%d", port);
     for (const char *at = text.p; at && (at = strstr(at, host)); at++) {
         const char *rest = at + strlen(host);
         if (at < text.p + 2 || isalnum((unsigned char)*rest) || *rest == '-' || isalnum((unsigned char)at[-1]) ||
@@ -287,9 +273,9 @@ static void find_callers_of(struct check *c, const struct api_job_summary_result
             if (!str_eq(caller->job->environment, task->job->environment) ||
                 !mentions(caller, task->job->name.p, port->container))
                 continue;
-            check_add_finding(
-                c, LEVEL_WARNING, NULL, "%s calls %s by name, which needs its address. Give that job the host port %d.",
-                job_text(c->cluster->name, caller->job), job_text(c->cluster->name, task->job), port->container);
+            check_warning(c, "%s calls %s by name, which needs its address. Give that job the host port %d.",
+                          job_text(c->cluster->name, caller->job), job_text(c->cluster->name, task->job),
+                          port->container);
             break;
         }
     }
@@ -317,7 +303,7 @@ static void find_in_updates(struct check *c)
         const struct api_job_update_details *d = NULL;
         if (!s->state || !update_is_active(s->state->status)) continue;
         if (update_details(c->cluster, s->key, &client.arena, &d) || !d || !d->update->instructions) {
-            check_add_finding(c, LEVEL_UNKNOWN, NULL, "An active update could not be read.");
+            check_unknown(c, "An active update could not be read.");
             return;
         }
 
@@ -342,19 +328,18 @@ static void find_in_log(struct check *c)
 {
     for (const struct check_scheduler *s = c->schedulers; s < c->schedulers + c->n_schedulers; s++) {
         if (strcmp(s->config_references, "on") == 0)
-            check_add_finding(c, LEVEL_WARNING, NULL,
-                              "The replicated log would be unreadable. Restart scheduler %s without "
-                              "-dlog_config_references, then run 'aurora_admin scheduler_snapshot'.",
-                              s->address);
+            check_warning(c,
+                          "The replicated log would be unreadable. Restart scheduler %s without "
+                          "-dlog_config_references, then run 'aurora_admin scheduler_snapshot'.",
+                          s->address);
         else if (strcmp(s->config_references, "until-snapshot") == 0)
-            check_add_finding(c, LEVEL_WARNING, NULL,
-                              "The replica of scheduler %s would be unreadable: it still refers to configs. Run "
-                              "'aurora_admin scheduler_snapshot'.",
-                              s->address);
+            check_warning(c,
+                          "The replica of scheduler %s would be unreadable: it still refers to configs. Run "
+                          "'aurora_admin scheduler_snapshot'.",
+                          s->address);
         else if (!*s->release)
-            check_add_finding(
-                c, LEVEL_UNKNOWN, NULL,
-                "The flags of scheduler %s cannot be read from here. It must not have -dlog_config_references.",
+            check_unknown(
+                c, "The flags of scheduler %s cannot be read from here. It must not have -dlog_config_references.",
                 s->address);
     }
 }
@@ -375,9 +360,9 @@ static void find_losses_under_java(struct check *c)
     find_in_copies(c, volumes);
     find_in_deleted_secrets(c);
     find_callers_by_name(c);
-    check_add_finding(c, LEVEL_NOTE, NULL, "The outcomes of pruned runs would be lost.");
-    check_add_finding(c, LEVEL_NOTE, NULL, "The job history would be lost.");
-    check_add_finding(c, LEVEL_NOTE, NULL, "Some job fields would be ignored; see docs/migrating.md.");
+    check_note(c, "The outcomes of pruned runs would be lost.");
+    check_note(c, "The job history would be lost.");
+    check_note(c, "Some job fields would be ignored; see docs/migrating.md.");
 }
 
 /* The previous release mounts by the names in a config, and leaves a VOLUME with files of the image to Docker. */
@@ -387,17 +372,16 @@ static void find_unmounted_files(struct check *c, const struct api_persistent_vo
 
     const char *name = data_name(c->cluster, v->job, v->instance);
     if (v->remapped)
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "%s would start without some of its files. Give each path of its volume the name in "
-                          "\"data.mounts\" that it had when it was added.",
-                          name);
+        check_warning(c,
+                      "%s would start without some of its files. Give each path of its volume the name in "
+                      "\"data.mounts\" that it had when it was added.",
+                      name);
     if (v->keeps_image_files)
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "%s would start without what it has written to a VOLUME in which its image has files. The "
-                          "next upgrade brings that back.",
-                          name);
-    if (!v->has_keeps_image_files)
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "The agent %s has not reported the volume of %s.", v->host.p, name);
+        check_warning(c,
+                      "%s would start without what it has written to a VOLUME in which its image has files. The "
+                      "next upgrade brings that back.",
+                      name);
+    if (!v->has_keeps_image_files) check_unknown(c, "The agent %s has not reported the volume of %s.", v->host.p, name);
 }
 
 static void find_in_mounts(struct check *c)
@@ -431,9 +415,8 @@ static void find_inherited_passwords(struct check *c)
     for (uint32_t i = 0; all && jobs && i < all->n_routes; i++) {
         const struct api_route_status *r = &all->routes[i];
         if (!r->needs_password || r->served_by || names_own_password(jobs, r)) continue;
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "%s would become public. Give it a route with a \"password\" in the file of %s.",
-                          route_text(r->route, &client.arena), job_text(c->cluster->name, r->job));
+        check_warning(c, "%s would become public. Give it a route with a \"password\" in the file of %s.",
+                      route_text(r->route, &client.arena), job_text(c->cluster->name, r->job));
     }
 }
 
@@ -446,7 +429,6 @@ void check_rollback(struct check *c)
         find_inherited_passwords(c);
     }
 
-    check_print_answer(c,
-                       arena_strf(&client.arena, "A rollback to %s would keep all jobs, secrets and data.", chosen).p,
-                       arena_strf(&client.arena, "The cluster is not ready for a rollback to %s.", chosen).p);
+    check_print_answer(c, textf("A rollback to %s would keep all jobs, secrets and data.", chosen),
+                       textf("The cluster is not ready for a rollback to %s.", chosen));
 }

@@ -52,8 +52,7 @@ static struct server find_server(const struct node *report, const char *given)
 {
     /* Drop the port of a name from `replica list`. An IPv6 address has several colons. */
     struct server s = { .given = given, .names = { given }, .n_names = 1 };
-    if (strchr(given, ':') == strrchr(given, ':'))
-        s.names[0] = arena_strf(&client.arena, "%.*s", (int)strcspn(given, ":"), given).p;
+    if (strchr(given, ':') == strrchr(given, ':')) s.names[0] = textf("%.*s", (int)strcspn(given, ":"), given);
 
     for (uint32_t n_before = 0; n_before < s.n_names;) {
         n_before = s.n_names;
@@ -74,14 +73,12 @@ static void judge_group(struct check *c, const struct server *s, const struct no
         else if (strcmp(member_string(member, "state").p, "up") == 0)
             n_left++;
         else
-            absent =
-                arena_strf(&client.arena, "%s The one on %s does not vote.", absent, member_string(member, "server").p)
-                    .p;
+            absent = textf("%s The one on %s does not vote.", absent, member_string(member, "server").p);
     }
 
     /* A working group loses nothing with a server that has none of its members. */
     if (!n_here && n_left) {
-        check_add_finding(c, LEVEL_NOTE, NULL, "%s: none runs on %s.", name, s->given);
+        check_note(c, "%s: none runs on %s.", name, s->given);
         return;
     }
     check_add_finding(c, n_left < quorum ? LEVEL_WARNING : LEVEL_NOTE, NULL,
@@ -93,7 +90,7 @@ static void judge_edges(struct check *c, struct server *s)
     struct api_response *r;
     struct api_list_routes_args all = { 0 };
     if (rpc_ask(c->cluster, API_METHOD_LIST_ROUTES, &all, RPC_REPEAT, &client.arena, &r) || !r->result->routes_result) {
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "edges: their list cannot be read.");
+        check_unknown(c, "edges: their list cannot be read.");
         return;
     }
 
@@ -110,9 +107,9 @@ static void judge_edges(struct check *c, struct server *s)
 
     s->is_known = true;
     if (routes->n_routes && !n_left)
-        check_add_finding(c, LEVEL_WARNING, NULL, "edges: no other one works, so the sites would be down.");
+        check_warning(c, "edges: no other one works, so the sites would be down.");
     else
-        check_add_finding(c, LEVEL_NOTE, NULL, "edges: %u would be left.", n_left);
+        check_note(c, "edges: %u would be left.", n_left);
 }
 
 static bool is_used_on(const struct api_persistent_volume *v, const struct server *s)
@@ -137,15 +134,15 @@ static void judge_pinned_instances(struct check *c, const struct server *s)
     struct api_get_pinned_instances_args args = { .has_hosts = true, .n_hosts = s->n_names, .hosts = hosts };
     if (rpc_ask(c->cluster, API_METHOD_GET_PINNED_INSTANCES, &args, RPC_REPEAT, &client.arena, &r) ||
         !r->result->pinned_instances_result) {
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "instances: those that can run nowhere else cannot be read.");
+        check_unknown(c, "instances: those that can run nowhere else cannot be read.");
         return;
     }
 
     const struct api_pinned_instances_result *found = r->result->pinned_instances_result;
     for (const struct api_pinned_instance *p = found->instances; p < found->instances + found->n_instances; p++) {
         if (!p->blocks_drain || p->lacks_extra) continue;
-        check_add_finding(c, LEVEL_WARNING, NULL, "%s/%d can run nowhere else, and would be down: %s.",
-                          job_key_text(p->job, &client.arena).p, p->instance, one_line(p->reason));
+        check_warning(c, "%s/%d can run nowhere else, and would be down: %s.", job_key_text(p->job, &client.arena).p,
+                      p->instance, one_line(p->reason));
     }
 }
 
@@ -156,34 +153,34 @@ static void judge_volumes(struct check *c, const struct server *s)
     struct api_list_volumes_args everything = { 0 };
     if (rpc_ask(c->cluster, API_METHOD_LIST_VOLUMES, &everything, RPC_REPEAT, &client.arena, &r) ||
         !r->result->volumes_result) {
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "volumes: their list cannot be read.");
+        check_unknown(c, "volumes: their list cannot be read.");
         return;
     }
 
     const struct api_volumes_result *all = r->result->volumes_result;
     for (const struct api_persistent_volume *v = all->volumes; v < all->volumes + all->n_volumes; v++) {
         if (!is_used_on(v, s) || runs_elsewhere(all, v->job, s)) continue;
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "volumes: %s has its only instance there. Move it with 'aurora volume move', or drain the "
-                          "agent to accept the outage.",
-                          job_key_text(v->job, &client.arena).p);
+        check_warning(c,
+                      "volumes: %s has its only instance there. Move it with 'aurora volume move', or drain the "
+                      "agent to accept the outage.",
+                      job_key_text(v->job, &client.arena).p);
     }
 }
 
 static void judge_server(struct check *c, const struct node *report, const char *given)
 {
     if (member_number(report, "registered") == 0) {
-        check_add_finding(c, LEVEL_CRITICAL, NULL, "masters: the leader is not connected to one.");
+        check_critical(c, "masters: the leader is not connected to one.");
         return;
     }
 
     struct server s = find_server(report, given);
     judge_edges(c, &s);
     if (!s.is_known) {
-        check_add_finding(c, LEVEL_UNKNOWN, NULL,
-                          "No server is named '%s'; see 'aurora_admin replica list'. For an agent, run 'aurora agent "
-                          "drain --dry-run'.",
-                          given);
+        check_unknown(c,
+                      "No server is named '%s'; see 'aurora_admin replica list'. For an agent, run 'aurora agent "
+                      "drain --dry-run'.",
+                      given);
         return;
     }
     for (const struct node *group = member_first(report, "servers"); group; group = group->next)
@@ -191,7 +188,7 @@ static void judge_server(struct check *c, const struct node *report, const char 
 
     for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++) {
         if (!has_name(&s, a->host)) continue;
-        check_add_finding(c, LEVEL_NOTE, NULL, "It is also the agent %s, which you should drain first.", a->host);
+        check_note(c, "It is also the agent %s, which you should drain first.", a->host);
         if (s.n_names < MAX_NAMES) s.names[s.n_names++] = a->host;
     }
     judge_pinned_instances(c, &s);
@@ -204,6 +201,5 @@ void check_may_stop(struct check *c, const char *server)
     const struct node *report = check_read_servers(c);
     if (report) judge_server(c, report, server);
 
-    check_print_answer(c, arena_strf(&client.arena, "%s may stop now.", server).p,
-                       arena_strf(&client.arena, "%s must not stop now.", server).p);
+    check_print_answer(c, textf("%s may stop now.", server), textf("%s must not stop now.", server));
 }

@@ -85,11 +85,9 @@ static const char *silence_text(const struct cluster *c)
 
     /* A URL may have a password. */
     const char *login_end = strrchr(address, '@');
-    return arena_strf(&client.arena,
-                      "No scheduler responds at %s. Check that one runs there; if it has moved, change AURORA_URL or "
-                      "clusters.json, or run 'aurora login' again. Tasks keep running without it.",
-                      login_end ? login_end + 1 : address)
-        .p;
+    return textf("No scheduler responds at %s. Check that one runs there; if it has moved, change AURORA_URL or "
+                 "clusters.json, or run 'aurora login' again. Tasks keep running without it.",
+                 login_end ? login_end + 1 : address);
 }
 
 /* Only a person gets a timeout by default, because a script may use this command to wait for a scheduler. */
@@ -156,8 +154,8 @@ static int64_t maintenance_start_ms(const struct overview *o, const struct node 
 static const char *amount_text(const struct node *n, const char *resource, bool in_gb)
 {
     if (!n) return "?";
-    if (strcmp(resource, "cpus") == 0) return arena_strf(&client.arena, "%.7g", n->number).p;
-    return arena_strf(&client.arena, "%.0f %s", in_gb ? n->number / 1024 : n->number, in_gb ? "GB" : "MB").p;
+    if (strcmp(resource, "cpus") == 0) return textf("%.7g", n->number);
+    return textf("%.0f %s", in_gb ? n->number / 1024 : n->number, in_gb ? "GB" : "MB");
 }
 
 /* Both amounts have the same unit. */
@@ -166,11 +164,10 @@ static const char *usage_text(const struct node *agent, const char *resource)
     const struct node *used = node_member(node_member(agent, "used"), resource);
     const struct node *total = node_member(node_member(agent, "total"), resource);
     if (strcmp(resource, "cpus") == 0 && total && total->number >= UNLIMITED_CPUS)
-        return arena_strf(&client.arena, "%s (weights)", amount_text(used, resource, false)).p;
+        return textf("%s (weights)", amount_text(used, resource, false));
 
     bool in_gb = used && total && total->number > 0 && fmod(used->number, 1024) == 0 && fmod(total->number, 1024) == 0;
-    return arena_strf(&client.arena, "%s/%s", amount_text(used, resource, in_gb), amount_text(total, resource, in_gb))
-        .p;
+    return textf("%s/%s", amount_text(used, resource, in_gb), amount_text(total, resource, in_gb));
 }
 
 static void print_agents(const struct overview *o)
@@ -182,9 +179,9 @@ static void print_agents(const struct overview *o)
         const char *state = member_string(a, "mode").p;
         if (strcmp(state, "NONE") == 0) state = member_number(a, "active") > 0 ? "ACTIVE" : "INACTIVE";
         int64_t start_ms = maintenance_start_ms(o, a);
-        table_row(&table, member_string(a, "host").p, state,
-                  arena_strf(&client.arena, "%.0f", member_number(a, "tasks")).p, usage_text(a, "cpus"),
-                  usage_text(a, "ramMb"), usage_text(a, "diskMb"), start_ms ? time_text(start_ms) : "-", NULL);
+        table_row(&table, member_string(a, "host").p, state, textf("%.0f", member_number(a, "tasks")),
+                  usage_text(a, "cpus"), usage_text(a, "ramMb"), usage_text(a, "diskMb"),
+                  start_ms ? time_text(start_ms) : "-", NULL);
     }
     table_print(&table);
 }

@@ -46,8 +46,8 @@ static const char *grants_text(const struct api_token *t)
 static const char *token_text(const struct api_token *t)
 {
     const char *expiry = "never expires";
-    if (t->has_expires_ms) expiry = arena_strf(&client.arena, "expires on %s", zoned_time_text(t->expires_ms)).p;
-    return arena_strf(&client.arena, "%s, with %s. It %s.", one_line(t->name), grants_text(t), expiry).p;
+    if (t->has_expires_ms) expiry = textf("expires on %s", zoned_time_text(t->expires_ms));
+    return textf("%s, with %s. It %s.", one_line(t->name), grants_text(t), expiry);
 }
 
 static const struct option cluster_option[] = {
@@ -75,10 +75,8 @@ static bool parse_lifetime(const char *text, void *to, struct buf *why)
     /* Aim at the start of the last second, so that the time of the call does not move the expiry into the next day. */
     int64_t end_ms = span.first_ms == span.last_ms ? span.last_ms : span.last_ms - 999;
     args->lifetime_secs = (end_ms - now_ms) / 1000;
-    if (args->lifetime_secs < 1 || args->lifetime_secs > UINT32_MAX) {
-        buf_addf(why, "must be from 1s to 36500d ahead, or never (got '%s')", text);
-        return false;
-    }
+    if (args->lifetime_secs < 1 || args->lifetime_secs > UINT32_MAX)
+        return parse_error(why, "must be from 1s to 36500d ahead, or never (got '%s')", text);
     if (text[strlen(text) - 1] == 'M') warn("--expires %s is in minutes. For months, give days, such as 90d.", text);
     return true;
 }
@@ -142,8 +140,7 @@ static enum status create(void)
     char bytes[RANDOM_BYTES];
     if (getentropy(bytes, sizeof(bytes)) != 0) return fail(STATUS_CRASH, "getentropy: %s", strerror(errno));
     struct fingerprint digits = fingerprint_of_bytes((struct str){ bytes, sizeof(bytes) });
-    struct str value =
-        arena_strf(&client.arena, TOKEN_PREFIX "%s_%.*s_%s", digits.hex, STR_ARG(login.ca_fingerprint), o.name);
+    struct str value = strf(TOKEN_PREFIX "%s_%.*s_%s", digits.hex, STR_ARG(login.ca_fingerprint), o.name);
     struct fingerprint hash = fingerprint_of_bytes(value);
 
     struct api_create_token_args args = o.create;
@@ -192,7 +189,7 @@ static const char *state_text(const struct api_token *t)
 
 static const char *day_text(bool is_set, int64_t ms)
 {
-    return is_set ? arena_strf(&client.arena, "%.10s", time_text(ms)).p : "never";
+    return is_set ? textf("%.10s", time_text(ms)) : "never";
 }
 
 static void print_tokens(const struct api_tokens_result *all)

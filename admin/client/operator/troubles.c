@@ -46,8 +46,7 @@ static void fetch_failed_releases(struct report *o)
 static void print_failed_releases(const struct report *o)
 {
     for (const struct failed_release *f = o->failed; f < o->failed + o->n_failed; f++) {
-        struct str heading =
-            arena_strf(&client.arena, "\nFrom the failed release of %s:\n", subject_text(o, f->problem));
+        struct str heading = strf("\nFrom the failed release of %s:\n", subject_text(o, f->problem));
         release_print_last_failure(o->cluster, f->application, heading.p);
     }
 }
@@ -74,8 +73,7 @@ static void add_trouble(struct map *subjects, const char *name, const char *labe
         link = &ARENA_NEW(&client.arena, struct subject)->link;
         map_add(subjects, link, str_c(name));
     }
-    diagnosis_add_line(&container_of(link, struct subject, link)->lines, "  ",
-                       arena_strf(&client.arena, "%s: %s", label, one_line(reason)));
+    diagnosis_add_line(&container_of(link, struct subject, link)->lines, "  ", strf("%s: %s", label, one_line(reason)));
 }
 
 /* Whether the problem is the update at which a listed release has failed. */
@@ -97,7 +95,7 @@ static void gather_troubles(const struct report *o, struct map *subjects)
     for (uint32_t i = 0; i < s->n_problems; i++) {
         const struct api_problem *p = &s->problems[i];
         if (repeats_failed_release(o, p)) continue;
-        struct str label = arena_strf(&client.arena, "%s, %s", one_line(p->kind), age_text(p->since_ms));
+        struct str label = strf("%s, %s", one_line(p->kind), age_text(p->since_ms));
         add_trouble(subjects, subject_text(o, p), label.p, p->reason);
     }
 

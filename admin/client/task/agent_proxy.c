@@ -225,7 +225,7 @@ bool proxy_print_output(bool is_stderr, struct str data)
         json_add_base64_field(&line, is_stderr ? "stderr" : "stdout", data);
         json_end_object(&line);
         buf_addc(&line, '\n');
-        data = (struct str){ buf_cstr(&line), (uint32_t)line.len };
+        data = buf_str(&line);
     }
     bool ok = fwrite(data.p, 1, data.n, to) == data.n && fflush(to) == 0;
     if (!ok)

@@ -35,7 +35,7 @@ static bool read_time(const char *text, struct time_span *ret, struct buf *why)
     /* Only these options take a number without a unit, as seconds. */
     double seconds;
     bool is_duration = quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, &seconds);
-    if (is_duration && seconds <= 3650 * 86400) text = arena_strf(&client.arena, "%fs", seconds).p;
+    if (is_duration && seconds <= 3650 * 86400) text = textf("%fs", seconds);
 
     log_options.by_time = true;
     return time_read(text, time_now_ms(), TIME_AGO, ret, why);
@@ -106,8 +106,7 @@ static struct {
 
 static bool is_stderr(const struct output *f)
 {
-    size_t n = strlen(f->file);
-    return n >= 6 && strcmp(f->file + n - 6, "stderr") == 0;
+    return str_has_suffix(str_c(f->file), STR("stderr"));
 }
 
 static void add_json_line(struct buf *out, const struct job_files *files, const struct output *f, struct str line)
@@ -522,7 +521,7 @@ void logs_add_job(const struct job_key *key, struct cluster *cluster, enum log_s
     struct job_files files = { .key = *key, .cluster = cluster, .source = source, .is_following = jobs.is_following };
     files.key.job = *(struct api_job_key *)thrift_clone(&api_job_key_desc, &key->job, &client.arena);
     if (!key->text) files.key.text = job_text(cluster->name, &key->job);
-    files.subject = source == LOG_ONLY_KEY ? "" : arena_strf(&client.arena, "%s: ", files.key.text).p;
+    files.subject = source == LOG_ONLY_KEY ? "" : textf("%s: ", files.key.text);
     jobs.v = client_grow(jobs.v, jobs.n, sizeof(files));
     jobs.v[jobs.n++] = files;
 }

@@ -2,7 +2,6 @@
 
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/lib/diagnosis.h"
-#include "admin/client/lib/http.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
 #include "admin/client/task/agent_proxy.h"
@@ -14,7 +13,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <unistd.h>
 
 /* The client enforces --timeout. The job's own limit is for a client whose machine has gone. */
@@ -199,7 +197,7 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
     json_add_string_field(&out, "command", str_c(buf_cstr(&command)));
     if (job->timeout_secs) {
         long long secs = (long long)job->timeout_secs + TIME_LIMIT_MARGIN_SECS;
-        json_add_string_field(&out, "time_limit", arena_strf(&client.arena, "%llds", secs));
+        json_add_string_field(&out, "time_limit", strf("%llds", secs));
     }
 
     add_setting(&out, like, "image", job->image);

@@ -8,13 +8,11 @@
 #include "admin/client/task/agent_proxy.h"
 #include "admin/client/task/one_off_job.h"
 #include "admin/client/verbs.h"
-#include "core/base/text.h"
 #include "core/thrift/task_messages.h"
 
 #include <math.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -30,15 +28,15 @@ static struct one_off o;
 /* The job gets a random name, so that any number can run. */
 static bool parse_environment(const char *text, void *to, struct buf *why)
 {
-    bool ok = parse_job_key(arena_strf(&client.arena, "%s/run-%.12s", text, client_random_id().p).p, to, why);
+    bool ok = parse_job_key(textf("%s/run-%.12s", text, client_random_id().p), to, why);
     buf_reset(why);
     if (!ok) buf_addf(why, "'%s' is not a role and an environment, such as www-data/prod. " LIKE_HINT, text);
 
     /* A job key without its cluster has the form of CLUSTER/ROLE/ENV. */
     const struct job_key *key = to;
     if (ok && !cluster_exists(key->cluster)) {
-        struct str mistake = arena_strf(
-            &client.arena, "'%s' is not [CLUSTER/]ROLE/ENV: there is no cluster %s. " LIKE_HINT, text, key->cluster);
+        struct str mistake =
+            strf("'%s' is not [CLUSTER/]ROLE/ENV: there is no cluster %s. " LIKE_HINT, text, key->cluster);
         cluster_explain_unknown(key->cluster, mistake.p);
     }
     return ok;
@@ -47,8 +45,7 @@ static bool parse_environment(const char *text, void *to, struct buf *why)
 static bool parse_assignment(const char *text, void *to, struct buf *why)
 {
     if (*text != '=' && strchr(text, '=')) return parse_texts(text, to, why);
-    buf_addf(why, "'%s' must have a name, '=' and a value", text);
-    return false;
+    return parse_error(why, "'%s' must have a name, '=' and a value", text);
 }
 
 static bool parse_timeout(const char *text, void *to, struct buf *why)
@@ -107,7 +104,7 @@ static void print_stderr(const struct output *file, struct str line, void *unuse
     struct buf text = { 0 };
     buf_add_str(&text, line);
     buf_addc(&text, '\n');
-    proxy_print_output(true, (struct str){ buf_cstr(&text), (uint32_t)text.len });
+    proxy_print_output(true, buf_str(&text));
     buf_release(&text);
 }
 
@@ -195,10 +192,10 @@ static bool has_been(const struct api_scheduled_task *t, enum api_schedule_statu
 static const char *interruption_of(const struct api_scheduled_task *t, const struct api_task_exit *e)
 {
     const char *host = one_line(t->assigned_task->slave_host);
-    if (has_been(t, API_SCHEDULE_STATUS_DRAINING)) return arena_strf(&client.arena, "Agent %s was drained.", host).p;
+    if (has_been(t, API_SCHEDULE_STATUS_DRAINING)) return textf("Agent %s was drained.", host);
     if (has_been(t, API_SCHEDULE_STATUS_PREEMPTING)) return "The task was preempted.";
     if (e->status != API_SCHEDULE_STATUS_LOST || str_has_prefix(e->message, MESSAGE_OWN_FAILURE)) return NULL;
-    return arena_strf(&client.arena, "The task was lost on %s (%s).", host, one_line(e->message)).p;
+    return textf("The task was lost on %s (%s).", host, one_line(e->message));
 }
 
 /* A task that never started has no output to miss, but Mesos may have written the cause to it. `t` may be NULL. */

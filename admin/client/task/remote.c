@@ -68,11 +68,10 @@ const char *remote_sandbox(const struct cluster *c, const struct api_scheduled_t
 {
     const struct api_executor_config *e = t->assigned_task->task->executor_config;
     bool thermos = !e || str_eq(e->name, STR(THERMOS));
-    return arena_strf(&client.arena, "%s/slaves/*/frameworks/*/executors/%s%.*s/runs/%s%s",
-                      c->slave_root ? c->slave_root : DEFAULT_ROOT, thermos ? "thermos-" : "*",
-                      STR_ARG(t->assigned_task->task_id), c->slave_run_directory ? c->slave_run_directory : DEFAULT_RUN,
-                      thermos && !executor_sandbox ? "/sandbox" : "")
-        .p;
+    return textf("%s/slaves/*/frameworks/*/executors/%s%.*s/runs/%s%s", c->slave_root ? c->slave_root : DEFAULT_ROOT,
+                 thermos ? "thermos-" : "*", STR_ARG(t->assigned_task->task_id),
+                 c->slave_run_directory ? c->slave_run_directory : DEFAULT_RUN,
+                 thermos && !executor_sandbox ? "/sandbox" : "");
 }
 
 int32_t remote_port(const struct api_scheduled_task *t, struct str name)
@@ -117,7 +116,7 @@ static const char *replace_variables(const struct api_scheduled_task *t, const c
 const char *remote_command(const struct cluster *c, const struct api_scheduled_task *t, const char *command)
 {
     const char *sandbox = remote_sandbox(c, t, remote_options.executor_sandbox);
-    return arena_strf(&client.arena, "cd %s || exit;%s", sandbox, replace_variables(t, command)).p;
+    return textf("cd %s || exit;%s", sandbox, replace_variables(t, command));
 }
 
 static const struct launch_process *find_process(const struct launch_plan *plan, const char *sidecar)
@@ -173,7 +172,7 @@ const char *remote_address(const struct api_scheduled_task *t)
 {
     const struct api_assigned_task *a = t->assigned_task;
     const char *role = a->task->job ? a->task->job->role.p : "";
-    return arena_strf(&client.arena, "%s@%s", remote_options.user ? remote_options.user : role, remote_host(t)).p;
+    return textf("%s@%s", remote_options.user ? remote_options.user : role, remote_host(t));
 }
 
 enum status remote_exec(const struct texts *args)

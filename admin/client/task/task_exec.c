@@ -137,7 +137,7 @@ static bool on_piece(struct str piece, void *session)
 {
     struct session *s = session;
     buf_add_str(&s->lines, piece);
-    struct str rest = { buf_cstr(&s->lines), (uint32_t)s->lines.len };
+    struct str rest = buf_str(&s->lines);
     while (!s->has_ended && memchr(rest.p, '\n', rest.n)) on_line(s, str_cut(&rest, '\n'));
     buf_consume(&s->lines, s->lines.len - rest.n);
     return !s->has_ended;
@@ -195,7 +195,7 @@ static enum status run(struct cluster *c)
     write_request(task_id, s.has_terminal, &body);
     struct http_exchange x = { .cluster = c,
                                .path = "/api/v1/exec",
-                               .body = { buf_cstr(&body), (uint32_t)body.len },
+                               .body = buf_str(&body),
                                .content_type = "application/json",
                                .on_piece = on_piece,
                                .only_success = true,

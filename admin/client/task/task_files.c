@@ -40,10 +40,9 @@ static void print_directory(const struct node *list)
         const struct node *name = node_member(entry, "name"), *size = node_member(entry, "size");
         const struct node *is_directory = node_member(entry, "folder"), *time = node_member(entry, "at");
         if (!name || !size || !is_directory || !time) continue;
-        table_row(&table,
-                  arena_strf(&client.arena, "%s%s", one_line(name->string), is_directory->number != 0 ? "/" : "").p,
-                  is_directory->number != 0 ? "-" : arena_strf(&client.arena, "%.0f", size->number).p,
-                  time_text((int64_t)time->number), NULL);
+        table_row(&table, textf("%s%s", one_line(name->string), is_directory->number != 0 ? "/" : ""),
+                  is_directory->number != 0 ? "-" : textf("%.0f", size->number), time_text((int64_t)time->number),
+                  NULL);
     }
     table_print(&table);
 }
@@ -111,9 +110,9 @@ static const char *local_path(void)
     const char *slash = strrchr(o.path, '/'), *name = slash ? slash + 1 : o.path;
     if (!o.destination) return name;
     slash = strrchr(o.destination, '/');
-    if (slash && !slash[1]) return arena_strf(&client.arena, "%s%s", o.destination, name).p;
+    if (slash && !slash[1]) return textf("%s%s", o.destination, name);
     bool is_directory = stat(o.destination, &info) == 0 && S_ISDIR(info.st_mode);
-    return is_directory ? arena_strf(&client.arena, "%s/%s", o.destination, name).p : o.destination;
+    return is_directory ? textf("%s/%s", o.destination, name) : o.destination;
 }
 
 /* Continues a download that has met a gap. */

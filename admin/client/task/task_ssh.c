@@ -46,9 +46,7 @@ static enum status add_tunnel(struct texts *args, const struct api_scheduled_tas
     if (!port)
         return fail(STATUS_PARAMETER, "Task %.*s has no port named %s", STR_ARG(t->assigned_task->task_id), colon + 1);
     texts_add(args, "-L");
-    texts_add(
-        args,
-        arena_strf(&client.arena, "%lld:%.*s:%d", (long long)local, STR_ARG(t->assigned_task->slave_host), port).p);
+    texts_add(args, textf("%lld:%.*s:%d", (long long)local, STR_ARG(t->assigned_task->slave_host), port));
     return STATUS_OK;
 }
 
@@ -166,9 +164,7 @@ static enum status add_place(struct texts *args, const char *place)
     if (st) return st;
     struct str path = plain_path(colon + 1);
     const char *folder = *path.p == '/' ? "" : remote_sandbox(c, tasks.v, s.executor_sandbox);
-    texts_add(
-        args,
-        arena_strf(&client.arena, "%s:%s%s%.*s", remote_address(tasks.v), folder, *folder ? "/" : "", STR_ARG(path)).p);
+    texts_add(args, textf("%s:%s%s%.*s", remote_address(tasks.v), folder, *folder ? "/" : "", STR_ARG(path)));
     return STATUS_OK;
 }
 

@@ -9,7 +9,6 @@
 
 #include <math.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* Agents report CPU time, so the use of CPUs is the difference between two samples. */
 enum { SAMPLE_MS = 1000 };
@@ -62,8 +61,8 @@ static enum status take_sample(const struct measured_job *job, struct sample *s)
     enum status st = STATUS_OK;
     for (double from = next_wanted(0); !st && !isnan(from);) {
         struct rpc_page page;
-        struct str path = arena_strf(&client.arena, "/api/v1/jobusage?job=%s/%s/%s&from=%.0f", job->of->key.role.p,
-                                     job->of->key.environment.p, job->of->key.name.p, from);
+        struct str path = strf("/api/v1/jobusage?job=%s/%s/%s&from=%.0f", job->of->key.role.p,
+                               job->of->key.environment.p, job->of->key.name.p, from);
         st = rpc_get_page(job->of->cluster, path.p, &client.arena, &page);
         /* One of several jobs may have ended since they were listed. */
         if (!st && page.status == 404 && !pattern.cluster)
@@ -92,20 +91,20 @@ static double cpus_used(const struct node *before, const struct node *now)
 
 static const char *cpus_text(double cpus)
 {
-    return isnan(cpus) ? "-" : arena_strf(&client.arena, "%.2f", cpus).p;
+    return isnan(cpus) ? "-" : textf("%.2f", cpus);
 }
 
 static const char *ram_text(double mb)
 {
-    return isnan(mb) ? "-" : arena_strf(&client.arena, "%.0f MB", mb).p;
+    return isnan(mb) ? "-" : textf("%.0f MB", mb);
 }
 
 /* Of several jobs, an instance is shown with its key. */
 static const char *instance_text(const struct measured_job *job, const struct node *entry)
 {
     double instance = number_of(entry, "instance");
-    if (pattern.cluster) return arena_strf(&client.arena, "%s/%.0f", job->of->text, instance).p;
-    return arena_strf(&client.arena, "%.0f", instance).p;
+    if (pattern.cluster) return textf("%s/%.0f", job->of->text, instance);
+    return textf("%.0f", instance);
 }
 
 /* NULL ends the row before this column. */
@@ -114,7 +113,7 @@ static const char *data_text(const struct node *entry)
     if (!shows_data) return NULL;
     double size_mb = number_of(entry, "dataSizeMb");
     if (isnan(size_mb)) return "-";
-    return arena_strf(&client.arena, "%s of %.0f MB", ram_text(number_of(entry, "dataMb")), size_mb).p;
+    return textf("%s of %.0f MB", ram_text(number_of(entry, "dataMb")), size_mb);
 }
 
 static void add_row(struct table_out *table, const char *instance, const struct node *entry, double cpus)
@@ -130,7 +129,7 @@ static void add_process_rows(struct table_out *table, const struct node *entry)
     for (const struct node *process = member_first(entry, "processes"); process; process = process->next) {
         struct str sidecar = member_string(process, "sidecar");
         const char *name = "  main process";
-        if (sidecar.n) name = arena_strf(&client.arena, "  sidecar %s", one_line(sidecar)).p;
+        if (sidecar.n) name = textf("  sidecar %s", one_line(sidecar));
         add_row(table, name, process, (double)NAN);
     }
 }

@@ -53,8 +53,7 @@ static enum status change(struct cluster *c, enum api_method method, const char 
     if (client.even_if_blocked) THRIFT_SET(&args, even_if_blocked, true);
     st = rpc_do(c, method, &args, RPC_ONCE);
     if (st) return st;
-    if (!client.json || !o.wait)
-        output_done(arena_strf(&client.arena, "{%s}", update_key_fields(c->name, key)).p, "%s", text);
+    if (!client.json || !o.wait) output_done(textf("{%s}", update_key_fields(c->name, key)), "%s", text);
     fflush(stdout);
     if (!o.wait) return STATUS_OK;
     bool back = method == API_METHOD_ROLLBACK_JOB_UPDATE;

@@ -1,6 +1,5 @@
 /* aurora update list and info */
 #include "admin/client/lib/output.h"
-#include "admin/client/lib/tasks.h"
 #include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
 #include "core/json/write.h"
@@ -71,7 +70,7 @@ static void add_json(struct buf *out, const struct api_job_update_summary *s)
 
 static const char *ago(int64_t ms)
 {
-    return arena_strf(&client.arena, "%s ago", age_text(ms)).p;
+    return textf("%s ago", age_text(ms));
 }
 
 static enum status list(struct cluster *c)
@@ -206,8 +205,7 @@ static void print_info(const struct api_job_update_details *d)
         const struct api_job_instance_update_event *e = k < d->n_instance_events ? &d->instance_events[k] : NULL;
         bool take = u && (!e || u->timestamp_ms <= e->timestamp_ms);
         struct str message = take ? u->message : instance_message(d, e->message);
-        table_row(&t, time_text(take ? u->timestamp_ms : e->timestamp_ms),
-                  take ? "" : arena_strf(&client.arena, "%d", e->instance_id).p,
+        table_row(&t, time_text(take ? u->timestamp_ms : e->timestamp_ms), take ? "" : textf("%d", e->instance_id),
                   take ? update_status_text(u->status) : enum_text(&api_job_update_action_enum, e->action),
                   message.p ? message.p : "", NULL);
         i += take;

@@ -119,12 +119,10 @@ static enum status start(struct cluster *c, struct api_job_update_request *reque
     if (st) return st;
     const struct api_start_job_update_result *started = r->result->start_job_update_result;
     if (!started || !started->key)
-        return output_done(arena_strf(&client.arena, "{\"job\":\"%s\",\"id\":null}", o.key.text).p, "%s",
-                           rpc_messages(r, &client.arena).p);
-    const char *page =
-        arena_strf(&client.arena, "%s/update/%.*s", job_page(c, &o.key.job), STR_ARG(started->key->id)).p;
+        return output_done(textf("{\"job\":\"%s\",\"id\":null}", o.key.text), "%s", rpc_messages(r, &client.arena).p);
+    const char *page = textf("%s/update/%.*s", job_page(c, &o.key.job), STR_ARG(started->key->id));
     if (!client.json || !o.wait)
-        output_done(arena_strf(&client.arena, "{%s,\"url\":\"%s\"}", update_key_fields(c->name, started->key), page).p,
+        output_done(textf("{%s,\"url\":\"%s\"}", update_key_fields(c->name, started->key), page),
                     "Job update has started. View your update progress at %s", page);
     if (o.open_browser) open_browser(page);
     return o.wait ? update_wait_for(c, started->key, API_JOB_UPDATE_STATUS_ROLLED_FORWARD) : STATUS_OK;

@@ -77,9 +77,8 @@ struct update_progress update_progress_of(const struct api_job_update_details *d
 
 static const char *describe(const struct update_progress *p)
 {
-    return arena_strf(&client.arena, "%u of %s %s, %u failed, %u remaining", p->done, plural(p->total, "instance"),
-                      p->backwards ? "rolled back" : "done", p->failed, p->total - p->done - p->failed)
-        .p;
+    return textf("%u of %s %s, %u failed, %u remaining", p->done, plural(p->total, "instance"),
+                 p->backwards ? "rolled back" : "done", p->failed, p->total - p->done - p->failed);
 }
 
 /* "[#####    ] 5 of 9 done, 0 failed, ROLLING_FORWARD". The line must not wrap, or it could not be written anew. */
@@ -108,7 +107,7 @@ static void draw_bar(const struct update_progress *p, enum api_job_update_status
 /* Plain lines, for logs: one for each change. *last is the text that was printed last. */
 static void print_lines(const char **last, const struct update_progress *p, enum api_job_update_status s)
 {
-    const char *text = arena_strf(&client.arena, "Current state %s\n%s", update_status_text(s), describe(p)).p;
+    const char *text = textf("Current state %s\n%s", update_status_text(s), describe(p));
     if (*last && strcmp(*last, text) == 0) return;
     size_t first_line = strcspn(text, "\n") + 1;
     bool is_new = !*last || strncmp(*last, text, first_line) != 0;

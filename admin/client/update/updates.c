@@ -81,5 +81,5 @@ struct job_key ranges_read(struct buf *text)
 
 const char *update_key_fields(const char *cluster, const struct api_job_update_key *key)
 {
-    return arena_strf(&client.arena, "\"job\":\"%s\",\"id\":\"%.*s\"", job_text(cluster, key->job), STR_ARG(key->id)).p;
+    return textf("\"job\":\"%s\",\"id\":\"%.*s\"", job_text(cluster, key->job), STR_ARG(key->id));
 }

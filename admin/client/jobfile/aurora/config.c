@@ -25,7 +25,7 @@ static const char *field_names(const struct config_value *v)
 {
     const char *names = "";
     for (const struct schema_field *f = aurora_schema; f->owner; f++)
-        if (is_type(v, f->owner)) names = arena_strf(&client.arena, "%s%s%s", names, *names ? ", " : "", f->name).p;
+        if (is_type(v, f->owner)) names = textf("%s%s%s", names, *names ? ", " : "", f->name);
     return names;
 }
 
@@ -72,7 +72,7 @@ static void reject_value(struct source *s, const struct config_value *v, struct 
 
 static const char *field_path(const struct config_value *parent, struct str name)
 {
-    return arena_strf(&client.arena, "%s%s%.*s", parent->path, *parent->path ? "." : "", STR_ARG(name)).p;
+    return textf("%s%s%.*s", parent->path, *parent->path ? "." : "", STR_ARG(name));
 }
 
 static struct config_value *new_value(struct config_value *parent, const struct node *written, const char *type,
@@ -92,7 +92,7 @@ static struct node **add_written(struct source *s, struct config_value *v)
     uint32_t index = 0;
     for (const struct node *m = v->written->first; m; m = m->next) {
         const char *type = v->type + 1;
-        const char *path = m->name.p ? field_path(v, m->name) : arena_strf(&client.arena, "%s[%u]", v->path, index++).p;
+        const char *path = m->name.p ? field_path(v, m->name) : textf("%s[%u]", v->path, index++);
         if (m->name.p) {
             const struct schema_field *f = find_field(str_c(v->type), m->name);
             if (!f && !is_type(v, "Map")) {
@@ -205,8 +205,7 @@ void config_resolve(struct source *s, struct node *n)
         if (n->kind == NODE_STRING) n->string = template_expand(s, n, n->string);
         bool is_number = is_type(v, "Integer") || is_type(v, "Float");
         bool ok = is_number ? convert_number(s, v) : is_type(v, "Boolean") ? convert_boolean(n) : convert_string(v);
-        if (!ok)
-            reject_value(s, v, n->string.p ? arena_strf(&client.arena, "\"%s\"", n->string.p) : v->written->source);
+        if (!ok) reject_value(s, v, n->string.p ? strf("\"%s\"", n->string.p) : v->written->source);
         return;
     }
 

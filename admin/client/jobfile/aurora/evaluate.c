@@ -23,7 +23,7 @@ static const char *find_evaluator(void)
 
     const char *directory = dirname(program);
     for (size_t i = 0; i < sizeof(places) / sizeof(*places); i++) {
-        const char *path = arena_strf(&client.arena, "%s/%s/aurora_evaluate.py", directory, places[i]).p;
+        const char *path = textf("%s/%s/aurora_evaluate.py", directory, places[i]);
         if (access(path, R_OK) == 0) return path;
     }
     return NULL;
@@ -64,7 +64,7 @@ static enum status run_evaluator(const char *path, int exchange)
                     "package aurora-tools, or run 'make install'.",
                     path);
 
-    const char *const argv[] = { python, "-B", evaluator, arena_strf(&client.arena, "%d", exchange).p, NULL };
+    const char *const argv[] = { python, "-B", evaluator, textf("%d", exchange), NULL };
     posix_spawn_file_actions_t actions;
     pid_t pid;
     posix_spawn_file_actions_init(&actions);
@@ -113,7 +113,7 @@ static enum status read_entry(const struct source *file, const struct node *entr
     if (!aurora_job_read_key(file, entry, ret)) return STATUS_OK;
 
     struct source s = *file;
-    s.path = arena_strf(&client.arena, "%s: job %s", file->path, ret->description->key->name.p).p;
+    s.path = textf("%s: job %s", file->path, ret->description->key->name.p);
     s.is_generated = s.is_strict = true;
     ret->settings = jobspec_default_settings(&client.arena);
     if (error) source_error(&s, NULL, "%.*s", STR_ARG(error->string));

@@ -29,7 +29,7 @@ static const char *request(CURL *h, const char *url, struct buf *body)
 
     long status = 0;
     curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
-    return status == 200 ? NULL : arena_strf(&client.arena, "HTTP status %ld", status).p;
+    return status == 200 ? NULL : textf("HTTP status %ld", status);
 }
 
 static const char *response_header(CURL *h, const char *name)
@@ -45,12 +45,12 @@ static const char *authorize(CURL *h, const char *challenge)
     static const char *const parameters[] = { "realm", "service", "scope" };
     const char *url = "";
     for (size_t i = 0; i < sizeof(parameters) / sizeof(*parameters); i++) {
-        struct str start = arena_strf(&client.arena, "%s=\"", parameters[i]);
+        struct str start = strf("%s=\"", parameters[i]);
         const char *value = strstr(challenge, start.p);
         if (!value) continue;
-        if (i) url = arena_strf(&client.arena, "%s%c%s=", url, strchr(url, '?') ? '&' : '?', parameters[i]).p;
+        if (i) url = textf("%s%c%s=", url, strchr(url, '?') ? '&' : '?', parameters[i]);
         for (value += start.n; *value && *value != '"'; value++)
-            url = arena_strf(&client.arena, *value == ' ' ? "%s%%%02X" : "%s%c", url, *value).p;
+            url = textf(*value == ' ' ? "%s%%%02X" : "%s%c", url, *value);
     }
 
     struct buf body = { 0 };
@@ -83,7 +83,7 @@ static const char *resolve_image(const char *registry, const char *name, const c
     curl_easy_setopt(h, CURLOPT_TIMEOUT, (long)TIMEOUT_SECS);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, collect_body);
 
-    const char *url = arena_strf(&client.arena, "%s/v2/%s/manifests/%s", registry, name, tag).p;
+    const char *url = textf("%s/v2/%s/manifests/%s", registry, name, tag);
     const char *error = request(h, url, NULL), *challenge = response_header(h, "WWW-Authenticate");
     if (error && strncasecmp(challenge, "Bearer ", 7) == 0 && strlen(challenge) < 2048) {
         error = authorize(h, challenge);
@@ -99,8 +99,8 @@ static const char *resolve_image(const char *registry, const char *name, const c
         fail(STATUS_CONFIG, "Cannot resolve the image %s:%s at %s: %s", name, tag, host, error);
         return NULL;
     }
-    if (strcmp(registry, DOCKER_HUB) == 0) return arena_strf(&client.arena, "%s@%s", name, digest).p;
-    return arena_strf(&client.arena, "%.*s/%s@%s", (int)strcspn(host, "/"), host, name, digest).p;
+    if (strcmp(registry, DOCKER_HUB) == 0) return textf("%s@%s", name, digest);
+    return textf("%.*s/%s@%s", (int)strcspn(host, "/"), host, name, digest);
 }
 
 enum status registry_resolve_images(const struct cluster *c, struct api_task_config *task)
@@ -118,8 +118,8 @@ enum status registry_resolve_images(const struct cluster *c, struct api_task_con
         const char *image = resolve_image(c->docker_registry ? c->docker_registry : DOCKER_HUB, name, tag);
         if (!image) return STATUS_CONFIG;
 
-        for (const char *template = arena_strf(&client.arena, "%.*s", length, at).p; at; at = strstr(text, template))
-            text = arena_strf(&client.arena, "%.*s%s%s", (int)(at - text), text, image, at + length).p;
+        for (const char *template = textf("%.*s", length, at); at; at = strstr(text, template))
+            text = textf("%.*s%s%s", (int)(at - text), text, image, at + length);
     }
     if (text == original) return STATUS_OK;
 

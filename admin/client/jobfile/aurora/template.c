@@ -24,9 +24,9 @@ struct str template_scalar(const struct node *n)
     if (w->kind == NODE_BOOL || strcmp(v->type, "Boolean") == 0) return str_c(w->number != 0 ? "True" : "False");
 
     struct str literal = arena_str(&client.arena, w->source);
-    if (strcmp(v->type, "Integer") == 0) return arena_strf(&client.arena, "%.0f", trunc(w->number));
+    if (strcmp(v->type, "Integer") == 0) return strf("%.0f", trunc(w->number));
     if (strcmp(v->type, "Float") != 0 && !strpbrk(literal.p, ".eE")) return literal;
-    return arena_strf(&client.arena, w->number == trunc(w->number) ? "%.1f" : "%.12g", w->number);
+    return strf(w->number == trunc(w->number) ? "%.1f" : "%.12g", w->number);
 }
 
 /* Finds the next innermost {{reference}}. Returns its start, or NULL. */
