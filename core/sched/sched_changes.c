@@ -52,8 +52,8 @@ void host_save(struct sched *s, struct api_host_attributes *h)
 
 static void announce_task(struct sched *s, const struct task_changed *c)
 {
-    for (const struct sched_feature *const *m = sched_features; *m; m++)
-        if ((*m)->on_task_changed && (!c->is_rewrite || (*m)->hears_rewrites)) (*m)->on_task_changed(s, c);
+    for (const struct sched_feature *const *m = s->changes.listeners; *m; m++)
+        if (!c->is_rewrite || (*m)->hears_rewrites) (*m)->on_task_changed(s, c);
     task_unref(c->task);
 }
 

@@ -163,6 +163,7 @@ struct sched {
     struct {
         struct change *v; /* a queue: [at, n) */
         uint32_t at, n, cap;
+        const struct sched_feature *listeners[64]; /* those with on_task_changed, and then NULL */
     } changes;
     struct timers timers[TIMER_NEEDS];
 
