@@ -14,9 +14,9 @@ from .guards import (
     SALT_RULES,
     SPELLING_RULES,
     STRICT_MAP,
+    lookup,
 )
 from .hold import HOLD_GLOBAL, HOLD_RULES, HOLD_TABLE, HOLDS_MAP
-from .lookup import lookup
 
 HEALTH_PATH, CHALLENGE_PATH = "/.aurora/health", "/.well-known/acme-challenge/"
 HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP = "http.map", "https.map", "redirects.map", "timeouts.map"

@@ -2,14 +2,27 @@
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from .lookup import lookup, route_key
-
 PASSWORDS_MAP, LOGINS_MAP, RATES_MAP, STRICT_MAP = "passwords.map", "logins.map", "rates.map", "strict.map"
 SPELLINGS_MAP = "spellings.map"  # the backends of the hosts that have one in STRICT_MAP, by paths in lower case
 GUARD_MAPS = STRICT_MAP, SPELLINGS_MAP, PASSWORDS_MAP, LOGINS_MAP, RATES_MAP
 AGAIN = "again"  # the listener for requests that have already passed a frontend
 FOR_RATE = "rate"  # the same for those whose rate has yet to be checked
 NO_LOGINS = "none"  # a salt for which LOGINS_MAP has no hash
+
+
+def route_key(host: str, path: str) -> str:
+    """The longest key that begins HOST + PATH + "/" wins, so /shop matches /shop and /shop/cart, but not /shopping."""
+    return f"{host}{path.rstrip('/')}/"
+
+
+def lookup(variable: str, table: str, path: str = "txn.path", condition: str = "") -> str:
+    """Sets the variable from the request's own host, or else from its wildcard. condition: the name of an ACL."""
+    find = f"concat(,{path},/),map_beg({table})"
+    return f"""\
+  http-request set-var({variable}) var(txn.host),{find}{f" if {condition}" if condition else ""}
+  http-request set-var({variable}) var(txn.host),regsub('"^[^.]+"',*),{find} \
+if {condition} !{{ var({variable}) -m found }}
+"""
 
 
 class Guard(NamedTuple):

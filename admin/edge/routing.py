@@ -17,9 +17,8 @@ from .config import (
     TIMEOUTS_MAP,
 )
 from .containers import nearest_place
-from .guards import Guard, guard_maps, spelling_maps
+from .guards import Guard, guard_maps, route_key, spelling_maps
 from .hold import HOLDS_MAP
-from .lookup import route_key
 from .state import Route, State
 
 SPARE_SLOTS = 128

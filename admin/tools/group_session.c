@@ -59,8 +59,7 @@ static void on_response(const struct zk_result *r, void *arg)
 
     s->version = r->version;
     s->modified_ms = r->modified_ms;
-    buf_reset(&s->data);
-    if (r->data.n) buf_add_str(&s->data, r->data);
+    buf_set(&s->data, r->data);
     s->members = 0;
     for (uint32_t i = 0; i < r->n_names; i++) {
         int32_t number;

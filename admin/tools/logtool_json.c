@@ -116,7 +116,7 @@ void logtool_add_content(struct buf *out, struct entry_reader *r, const struct a
     if (frame && e) buf_addc(out, '}');
     if (err) {
         buf_adds(out, frame ? ",\"error\":" : "\"error\":");
-        json_write_string(out, (struct str){ buf_cstr(&why), (uint32_t)why.len }, JSON_PLAIN);
+        json_write_string(out, buf_str(&why), JSON_PLAIN);
         entry_reader_end(r);
     }
     buf_addc(out, '}');

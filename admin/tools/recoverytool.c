@@ -23,10 +23,7 @@ static const char *const names[OPTIONS] = {
 /* Flags that Aurora's tool shares with its scheduler. A log that nobody else writes does not need them. */
 static bool is_known(struct str name)
 {
-    static const char *const groups[] = { "native_log_", "dlog_", "zk_" };
-    bool grouped = false;
-    for (size_t i = 0; i < sizeof(groups) / sizeof(*groups); i++)
-        grouped = grouped || strncmp(name.p, groups[i], strlen(groups[i])) == 0;
+    bool grouped = str_has_prefix(name, "native_log_") || str_has_prefix(name, "dlog_") || str_has_prefix(name, "zk_");
     for (int id = 0; grouped && id < FLAG_COUNT; id++)
         if (str_eq(name, str_c(flag_name((enum flag_id)id)))) return true;
     return false;

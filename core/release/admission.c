@@ -475,7 +475,12 @@ static void admit(struct command *c, const struct api_release_request *given, bo
     struct admission *m = xcalloc(1, sizeof(*m));
     struct arena *a = &m->read.arena;
     m->request = thrift_clone(&api_release_request_desc, request, a);
-    request_keep_text(m->request, text, a);
+
+    /* Drop a text that does not fit, instead of rejecting the release: an export can take its place. */
+    if (text.n && text.n <= LIMIT_RELEASE_TEXT_BYTES &&
+        tbinary_size(&api_release_request_desc, m->request) + text.n <= LIMIT_RELEASE_BYTES)
+        m->request->file_text = arena_str(a, text);
+
     m->user = arena_str(a, command_author(c));
     m->digest = digest_of(request);
     m->deploys_whole_role = c->deploys_whole_role;

@@ -237,11 +237,6 @@ bool task_always_pulls(struct sched *s, const struct api_task_config *task);
 /* Whether the release has noted another image for the job than it has now. */
 bool job_gets_other_image(struct sched *s, const struct api_release_job *j);
 
-/* ---------------- secrets.c ---------------- */
-
-/* The step that looks for the secrets of the jobs that will change. It may end the release. */
-bool secrets_check(struct sched *s, struct execution *x);
-
 /* ---------------- services.c ---------------- */
 
 /* Judges the services that the release is not changing, and fails it for one that does not work. Returns whether that
@@ -345,11 +340,5 @@ void release_respond_as(struct command *c, const struct api_release *r, enum api
  * one. */
 const struct api_stored_release *release_of_call(struct command *c, const struct api_stored_application *app,
                                                  int32_t number);
-
-/* ---- release_file.c ---- */
-
-/* Sets request->file_text to a copy of the text, if that fits the limits. */
-void request_keep_text(struct api_release_request *request, struct str text, struct arena *a);
-void release_respond_with_file(struct command *c, const struct api_release *r);
 
 #endif
