@@ -1,6 +1,5 @@
 #include "mesos/offer_table.h"
 
-#include "core/base/buf.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 
@@ -13,25 +12,23 @@ struct entry {
 
 static void add_entry(struct map *m, struct str id, const void *packed, size_t n)
 {
-    struct entry *e = xmalloc(sizeof(*e) + n + id.n);
+    struct entry *e = map_add_new(m, id, sizeof(*e) + n);
     e->n = n;
     memcpy(e->bytes, packed, n);
-    map_add(m, &e->by_id, (struct str){ memcpy(e->bytes + n, id.p, id.n), id.n });
 }
 
 /* Returns false for NULL. */
 static bool remove_entry(struct map *m, struct map_link *l)
 {
     if (!l) return false;
-    map_remove(m, l);
-    free(l);
+    map_delete(m, l);
     return true;
 }
 
 void offer_table_release(struct offer_table *t)
 {
-    while (t->offers.first) remove_entry(&t->offers, t->offers.first);
-    while (t->bans.first) remove_entry(&t->bans, t->bans.first);
+    map_delete_all(&t->offers);
+    map_delete_all(&t->bans);
 }
 
 int offer_table_add(struct offer_table *t, struct str id, const void *packed, size_t n)

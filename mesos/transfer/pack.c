@@ -273,8 +273,7 @@ static bool pack_path(struct packer *p, struct surveyed *surveyed)
 
 static void go_to(struct packer *p, const char *path)
 {
-    buf_reset(&p->path);
-    buf_adds(&p->path, path);
+    buf_set(&p->path, str_c(path));
 }
 
 static bool pack_files_by_age(struct packer *p)

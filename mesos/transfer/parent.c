@@ -56,8 +56,7 @@ bool parent_enter(struct parent *p, const char *entry)
     }
 
     p->is_open = true;
-    buf_reset(&p->path);
-    buf_add_str(&p->path, path);
+    buf_set(&p->path, path);
     acl_read(p->fd, DEFAULT_ACL, &p->default_acl);
     if (p->default_acl.n && fremovexattr(p->fd, DEFAULT_ACL) != 0) return false;
     return !is_read_only(p) || fchmod(p->fd, p->saved.st_mode | S_IRWXU) == 0;

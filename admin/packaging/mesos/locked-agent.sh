@@ -13,7 +13,7 @@ lock_agent_command() {
     --isolation=*)
       for flag in namespaces/pid linux/nnp; do [[ ${command[i]} == *$flag* ]] || command[i]+=,$flag; done
       ;;
-    # The scheduler then keeps a job's variables from its executor (mesos/locked_agent.h).
+    # The scheduler then keeps a job's variables from its executor (mesos/task_info.c).
     --attributes=*) command[i]+=';aurora_locked:yes' ;;
     --launcher_dir=*)
       HELPERS=${command[i]#*=}

@@ -12,7 +12,7 @@
 /* run/states.c has the steps between them. */
 enum run_state {
     RUN_RECOVERED, /* it has just been read from the task store */
-    RUN_ADMITTING, /* it waits for admission.h */
+    RUN_ADMITTING, /* it waits for admission_check() */
     RUN_PREPARING, /* it has its sandbox, unless that has failed, and waits for the names of jobs */
     RUN_FETCHING,  /* its URIs are being fetched */
     RUN_JOINING,   /* it waits for the container that holds its group's network */

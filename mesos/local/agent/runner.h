@@ -62,7 +62,7 @@ enum stop_scope {
     STOP_FOR_RESTART, /* spares the containers that the next mesos-local can adopt; exit without runner_close() */
 };
 /* Stops every task as a kill by its scheduler would, with its grace period, and any that is launched later
- * (stop_order.h). cb is called from the loop when none is left, unless runner_close() comes first. Another call
+ * (enum wave). cb is called from the loop when none is left, unless runner_close() comes first. Another call
  * replaces this one. */
 void runner_stop_tasks(struct runner *r, enum stop_scope scope, void (*cb)(void *arg), void *arg);
 bool runner_is_stopping(const struct runner *r);

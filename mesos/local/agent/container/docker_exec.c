@@ -137,8 +137,7 @@ static void on_created(struct docker_exec *e, int status, const cJSON *response)
     }
 
     e->id = xstrdup(id);
-    buf_reset(&e->body);
-    buf_adds(&e->body, "{}");
+    buf_set(&e->body, STR("{}"));
     buf_reset(&e->target);
     buf_addf(&e->target, "/exec/%s/start", e->id);
     send_call(e, STAGE_RUNNING, (struct http_call){ .method = "POST", .on_data = on_output });

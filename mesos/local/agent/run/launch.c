@@ -1,20 +1,22 @@
 /* The steps from a task's arrival to its runtime: admission, the sandbox, the fetch, and the group's network. */
 #include "mesos/local/agent/run/run_impl.h"
 
-#include "mesos/local/agent/admission.h"
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/disk/mounts.h"
 #include "mesos/local/agent/disk/records.h"
+#include "mesos/local/agent/disk/volume_store.h"
 #include "mesos/local/agent/disk/volumes.h"
 #include "mesos/local/agent/environment.h"
+#include "mesos/local/agent/process/words.h"
 #include "mesos/local/agent/sandbox/attachments.h"
-#include "mesos/local/agent/sandbox/fetcher.h"
 #include "mesos/local/agent/stored_run.h"
 #include "mesos/proto.h"
 
 #include "core/launch/transfer_task.h"
+#include "scripts.gen.h"
 
 #include <assert.h>
+#include <string.h>
 
 enum { ADMISSION_POLL_MS = 20 };
 
@@ -85,6 +87,35 @@ static void on_fetched(uv_process_t *p, int64_t exit_status, int term_signal)
     uv_close((uv_handle_t *)p, run_handle_closed);
     if ((exit_status || term_signal) && !run_is_killed(run)) fetch_failed(run, exit_status, term_signal);
     start_fetched(run);
+}
+
+/* Downloads and unpacks the URIs of a command, by the rules of the Mesos fetcher. Like that one it is a process of its
+ * own, with the permissions of the task's user. */
+
+static const char *target_of(const Mesos__CommandInfo__URI *uri)
+{
+    if (uri->output_file) return uri->output_file;
+    const char *slash = strrchr(uri->value, '/');
+    return slash ? slash + 1 : uri->value;
+}
+
+/* The command of the script that follows the download. */
+static const char *last_step_of(const Mesos__CommandInfo__URI *uri)
+{
+    if (uri->executable) return "make_executable";
+    if (uri->extract) return "aurora_extract";
+    return "true";
+}
+
+/* The arguments of a shell that fetches in its working directory and exits with 0 or 1. Free them with words_free(). */
+static char **fetcher_arguments(const Mesos__CommandInfo *c)
+{
+    static const char script[] = SCRIPT_READ_ZIP SCRIPT_EXTRACT SCRIPT_FETCH;
+    struct words argv = { 0 };
+    WORDS_ADD(&argv, "sh", "-c", script, "fetcher");
+    for (size_t i = 0; i < c->n_uris; i++)
+        WORDS_ADD(&argv, c->uris[i]->value, target_of(c->uris[i]), last_step_of(c->uris[i]));
+    return argv.v;
 }
 
 /* Returns whether on_fetched() will follow. */
@@ -257,6 +288,52 @@ static bool choose_confinement(struct run *run)
                         "%s", buf_cstr(&why));
     buf_release(&why);
     return ok;
+}
+
+/* What a new task waits for before it gets its sandbox and its volumes. */
+
+enum admission { ADMISSION_GRANTED, ADMISSION_WAITS, ADMISSION_REFUSED, ADMISSION_LACKS_ENGINE };
+
+/* Enough for a restart of Docker, and well below the time after which the scheduler gives a launch up. */
+enum { MAX_WAIT_MS = 60 * 1000 };
+
+static bool follows_waiting_member(const struct run *run)
+{
+    const char *group = task_parent_container_id(run->task);
+    for (const struct run *other = runner_runs(run->r); group && other != run; other = other->next) {
+        const char *its_group =
+            other->state == RUN_ADMITTING && other->task ? task_parent_container_id(other->task) : NULL;
+        if (its_group && strcmp(its_group, group) == 0) return true;
+    }
+    return false;
+}
+
+/* For the last two, *ret_why is a constant text. */
+static enum admission admission_check(const struct run *run, bool needs_engine, const char **ret_why)
+{
+    /* The tasks of a group keep their order, because the first one stands for all. */
+    if (follows_waiting_member(run)) return ADMISSION_WAITS;
+
+    bool is_overdue = uv_now(run->config->loop) > run->launched_ms + MAX_WAIT_MS;
+    enum volume_use volumes = volumes_use(run);
+
+    /* No data goes into a volume that a crash would forget. */
+    if (volumes != VOLUMES_NONE && !volume_store_is_synced(run->config->volumes)) {
+        *ret_why = "mesos-local cannot store its list of volumes; see \"checkpoint-failed\" in its log";
+        return is_overdue ? ADMISSION_REFUSED : ADMISSION_WAITS;
+    }
+    bool has_leftovers = engine_has_leftovers(runner_engine(run->r));
+    if (!has_leftovers && !engine_is_down(runner_engine(run->r))) return ADMISSION_GRANTED;
+
+    /* A volume never has two writers. */
+    if (has_leftovers && volumes == VOLUMES_OF_CONTAINERS) {
+        *ret_why = "An earlier container may still write to the volume, and cannot be removed. Is the engine running?";
+        if (!is_overdue) return ADMISSION_WAITS;
+        return runner_engine(run->r)->is_podman ? ADMISSION_REFUSED : ADMISSION_LACKS_ENGINE;
+    }
+
+    /* Other containers wait instead of failing: the engine is probably restarting, and leftovers hold their ports. */
+    return needs_engine && !is_overdue ? ADMISSION_WAITS : ADMISSION_GRANTED;
 }
 
 static void try_admission(uv_timer_t *timer)

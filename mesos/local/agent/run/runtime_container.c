@@ -1,19 +1,22 @@
 /* Runs a task in a container. container/ hides the differences between Docker and Podman. */
 #include "mesos/local/agent/run/run_impl.h"
 
+#include "core/launch/registry.h"
 #include "core/launch/transfer_task.h"
 #include "core/tasks/status_message.h"
 #include "mesos/image_labels.h"
 #include "mesos/local/agent/container/container_options.h"
-#include "mesos/local/agent/container/registry_login.h"
 #include "mesos/local/agent/container/task_cgroup.h"
 #include "mesos/local/agent/disk/volumes.h"
 #include "mesos/local/agent/sandbox/executor_log.h"
+#include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/agent/stored_run.h"
 
 #include <assert.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* An engine reports the end by signal N as this status plus N. */
 enum { STATUS_SIGNAL = 128 };
@@ -177,6 +180,40 @@ static struct container_config container_config_of(struct run *run)
                                       .on_vanished = on_container_vanished,
                                       .on_end = on_container_end,
                                       .arg = run };
+}
+
+/* Mesos's Docker containerizer pulls with the logins that the sandbox has. */
+
+enum { CONFIG_BYTES = 1 << 20 };
+
+static bool write_config(const struct sandbox *s, struct str logins, struct arena *a)
+{
+    char *directory = sandbox_private_directory(s);
+    if (!directory) return false;
+    int fd = open(arena_strf(a, "%s/config.json", directory).p, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    free(directory);
+    if (fd < 0) return false;
+
+    bool is_written = write(fd, logins.p, logins.n) == (ssize_t)logins.n;
+    return close(fd) == 0 && is_written;
+}
+
+/* Copies those to config.json in sandbox_private_directory(), since the engine's client must read no path that a task
+ * can replace, and no other setting. False if there are none. */
+static bool registry_login_copy(const struct sandbox *s)
+{
+    int fd = files_open_below(s->path, REGISTRY_LOGIN_FILE);
+    if (fd < 0) return false;
+
+    struct arena a = { 0 };
+    struct buf config = { 0 };
+    struct str logins = { 0 };
+    uint64_t size;
+    if (files_read(fd, 0, CONFIG_BYTES, &config, &size) == 0) logins = registry_logins(str_c(buf_cstr(&config)), &a);
+    bool is_copied = logins.p && write_config(s, logins, &a);
+    buf_release(&config);
+    arena_release(&a);
+    return is_copied;
 }
 
 static void start_container(struct run *run)
