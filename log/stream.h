@@ -5,9 +5,7 @@
 #ifndef AURORA_LOG_STREAM_H
 #define AURORA_LOG_STREAM_H
 
-#include "core/base/buf.h"
 #include "core/store/image.h"
-#include "core/base/stats.h"
 
 #include <uv.h>
 

@@ -6,7 +6,6 @@
 #include "core/base/logline.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 #include "mesos/authentication.pb-c.h"
 

@@ -7,7 +7,6 @@
 #ifndef AURORA_MESOS_EXECUTORS_H
 #define AURORA_MESOS_EXECUTORS_H
 
-#include "core/base/arena.h"
 #include "core/base/buf.h"
 #include "core/launch/plan.h"
 #include "core/sched/sched.h"

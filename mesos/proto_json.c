@@ -4,7 +4,6 @@
 #include "mesos/proto.h"
 
 #include "core/base/err.h"
-#include "core/base/stats.h"
 #include "core/thrift/thrift.h"
 
 #include <inttypes.h>

@@ -4,7 +4,6 @@
 #include "net/socket_owner.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 /* A body up to this size is copied after its headers; a longer one is written from its own memory. */
 enum { COPIED_BODY_BYTES = 8 << 10 };

@@ -6,7 +6,6 @@
 #include "net/addr.h"
 #include "net/tls.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 /* Memory that a connection keeps for its next answer. */

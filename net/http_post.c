@@ -9,7 +9,6 @@
 #include "net/http_parser.h"
 #include "net/url.h"
 
-#include <assert.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <time.h>

@@ -15,7 +15,6 @@
 
 #include "core/base/hash.h"
 #include "net/channel.h"
-#include "net/http.h"
 #include "net/libprocess.h"
 #include "net/libprocess_wire.h"
 

@@ -7,7 +7,6 @@
 #include "net/addr.h"
 #include "net/tls.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 enum { KEEP_OUT_BYTES = 1 << 20 };

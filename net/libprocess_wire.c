@@ -3,7 +3,6 @@
 #include "core/base/err.h"
 
 #include <arpa/inet.h>
-#include <strings.h>
 
 #define NO_ANSWER "Aurora-Answer"
 

@@ -8,7 +8,6 @@
 #include <openssl/x509v3.h>
 
 #include <assert.h>
-#include <limits.h>
 #include <stdlib.h>
 
 struct tls {

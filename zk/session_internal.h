@@ -6,7 +6,6 @@
 #ifndef AURORA_ZK_SESSION_INTERNAL_H
 #define AURORA_ZK_SESSION_INTERNAL_H
 
-#include "core/base/buf.h"
 #include "zk/session.h"
 
 #include <zookeeper/zookeeper.h>

@@ -22,12 +22,10 @@
 
 #include "admin/server/backup/recovery.h"
 #include "admin/server/cluster/master.h"
-#include "admin/server/cluster/standby.h"
 #include "admin/server/commit_delay.h"
 #include "admin/server/config/settings.h"
 #include "admin/api/auth/proxies.h"
 #include "admin/api/events/notifier.h"
-#include "admin/api/events/streams.h"
 #include "admin/api/events/webhook.h"
 #include "admin/api/http/site.h"
 #include "admin/server/dns_port.h"

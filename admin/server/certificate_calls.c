@@ -2,7 +2,6 @@
 
 #include "admin/server/certificates/issuer.h"
 #include "admin/server/certificates/route_logins.h"
-#include "core/base/err.h"
 #include "core/thrift/task_routes.h"
 
 static void on_result(const struct certificate_result *result, void *app)

@@ -11,7 +11,6 @@
 #define AURORA_ADMIN_SERVER_PIPELINE_H
 
 #include "core/sched/sched.h"
-#include "core/base/stats.h"
 
 struct pipeline;
 

@@ -8,7 +8,6 @@
 #define AURORA_ADMIN_TOOLS_NEW_GROUP_H
 
 #include "admin/server/config/flags.h"
-#include "log/disk/storage.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,6 @@
 #include "core/base/textfile.h"
 
 #include <assert.h>
-#include <ctype.h>
 
 #define NAME_SIGNS "_.-[]"
 

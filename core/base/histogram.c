@@ -3,7 +3,6 @@
 
 #include "core/base/alloc.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #define US INT64_C(1000)

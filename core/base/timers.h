@@ -5,7 +5,6 @@
 #define AURORA_CORE_BASE_TIMERS_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 struct timer {

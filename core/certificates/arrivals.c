@@ -4,8 +4,6 @@
  * *arrives* when that begins to work. This only ever shortens a pause, so a probe that cannot work delays nothing. */
 #include "core/certificates/certificates_impl.h"
 
-#include <stdlib.h>
-
 #define HASTEN_EVERY_MS HOUR_MS /* with the four orders of the back-off, that keeps to Let's Encrypt's five */
 
 enum { MAX_ARRIVALS = 1000 };

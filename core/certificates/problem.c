@@ -4,8 +4,6 @@
 #include "core/status/problems.h"
 #include "core/thrift/job_key.h"
 
-#include <stdlib.h>
-
 #define EXPIRY_WARNING_MS (14 * DAY_MS)
 
 enum { EDGE_PATIENCE_MS = 20000 };

@@ -2,7 +2,6 @@
 #ifndef AURORA_CORE_CRON_CALENDAR_H
 #define AURORA_CORE_CRON_CALENDAR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { DAY_SECONDS = 24 * 60 * 60 };

@@ -7,7 +7,6 @@
 #include "core/jobs/checks.h"
 #include "core/placement/fit/holds.h"
 #include "core/record/record.h"
-#include "core/sched/long_command.h"
 #include "core/store/task.h"
 #include "core/tasks/creation.h"
 #include "core/thrift/job_key.h"

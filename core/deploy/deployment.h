@@ -4,7 +4,6 @@
 
 #include "core/placement/explain/stranded.h"
 #include "core/sched/command.h"
-#include "core/thrift/task_messages.h"
 #include "core/update/request.h"
 #include "core/gate/surge.h"
 

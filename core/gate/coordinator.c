@@ -6,7 +6,6 @@
  *
  * A question that is lost with the leader is asked again by the next one. */
 #include "core/base/err.h"
-#include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"

@@ -3,7 +3,6 @@
 #include "core/base/map.h"
 #include "core/jobs/commands.h"
 #include "core/sched/read.h"
-#include "core/store/config_ports.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/unreachable.h"

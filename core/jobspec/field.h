@@ -7,7 +7,6 @@
 #include "core/json/tree.h"
 #include "core/json/write.h"
 #include "core/thrift/command_task.h"
-#include "core/thrift/job_options.h"
 #include "core/thrift/task_backup.h"
 #include "core/thrift/task_data.h"
 
@@ -84,7 +83,6 @@ struct field {
 #define SECTION(title)
 #define FIELD(name, type, ...) extern const struct field_type field_type_##type;
 #include "core/jobspec/fields.def"
-#include "core/thrift/task_routes.h"
 #undef FIELD
 #undef SECTION
 

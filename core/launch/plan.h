@@ -8,7 +8,6 @@
 #include "core/launch/shell_place.h"
 #include "core/launch/stop_signal.h"
 #include "core/launch/task_secrets.h"
-#include "core/thrift/command_task.h"
 
 enum launch_kind {
     LAUNCH_EXECUTOR,    /* Thermos or a custom executor, which decides the rest itself */

@@ -10,7 +10,6 @@
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_backup.h"
-#include "core/thrift/task_data.h"
 #include "core/transfer/transfer.h"
 
 #define MINUTE_MS INT64_C(60000)

@@ -5,8 +5,6 @@
 #include "core/status/problems.h"
 #include "core/volumes/restore.h"
 
-#include <stdlib.h>
-
 #define RUN_PATIENCE_MS (6 * HOUR_MS)
 #define FIRST_LOAD_PATIENCE_MS DAY_MS
 #define LOAD_PATIENCE_MS (14 * DAY_MS)

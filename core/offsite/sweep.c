@@ -6,7 +6,6 @@
 #include "core/store/volume_records.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 #define UPKEEP_PATIENCE_MS (12 * HOUR_MS)
 

@@ -2,7 +2,6 @@
 #include "core/placement/assign/job_hosts.h"
 #include "core/placement/placement_impl.h"
 
-#include "core/base/buf.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/placement/fit/planned.h"

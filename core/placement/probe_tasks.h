@@ -2,7 +2,6 @@
 #ifndef AURORA_CORE_PLACEMENT_PROBE_TASKS_H
 #define AURORA_CORE_PLACEMENT_PROBE_TASKS_H
 
-#include "core/launch/task_secrets.h"
 #include "core/operation/operation.h"
 
 /* An offer that can take the probe: that of the agent, or without one that of an agent which suits the probe's job.

@@ -2,7 +2,6 @@
 
 #include "core/base/buf.h"
 #include "core/base/map.h"
-#include "core/sched/long_command.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/update_configs.h"
 #include "core/volumes/volumes.h"

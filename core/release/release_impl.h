@@ -2,11 +2,9 @@
 #ifndef AURORA_CORE_RELEASE_RELEASE_IMPL_H
 #define AURORA_CORE_RELEASE_RELEASE_IMPL_H
 
-#include "core/base/limits.h"
 #include "core/deploy/requests.h"
 #include "core/gate/pulls.h"
 #include "core/gate/success.h"
-#include "core/jobs/ranges.h"
 #include "core/operation/operation.h"
 #include "core/plan/releases.h"
 #include "core/record/facts.h"

@@ -1,6 +1,5 @@
 #include "core/sched/sched.h"
 
-#include "core/base/buf.h"
 #include "core/sched/group_support.h"
 #include "core/sched/long_command.h"
 #include "core/base/limits.h"

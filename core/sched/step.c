@@ -1,7 +1,6 @@
 #include "core/sched/step.h"
 
 #include "core/store/image.h"
-#include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/store/config_references.h"
 #include "core/store/task.h"

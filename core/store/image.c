@@ -1,6 +1,5 @@
 #include "core/store/image.h"
 
-#include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/store/store_impl.h"
 

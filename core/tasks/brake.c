@@ -1,6 +1,5 @@
 #include "core/tasks/brake.h"
 
-#include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"

@@ -4,7 +4,6 @@
 
 #include "core/base/limits.h"
 #include "core/thrift/job_key.h"
-#include "core/thrift/job_options.h"
 
 enum { MAX_ALLOW_PATTERNS = 100 };
 

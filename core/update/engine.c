@@ -4,7 +4,6 @@
 #include "core/update/engine.h"
 
 #include "core/base/limits.h"
-#include "core/base/logline.h"
 #include "core/gate/gate.h"
 #include "core/placement/fit/holds.h"
 #include "core/placement/fit/retained.h"

@@ -5,9 +5,7 @@
 #define AURORA_CORE_UPDATE_UPDATER_IMPL_H
 
 #include "core/base/buf.h"
-#include "core/base/hash.h"
 #include "core/gate/gate.h"
-#include "core/thrift/task_messages.h"
 #include "core/update/instance.h"
 #include "core/update/plan.h"
 #include "core/update/strategy.h"

@@ -2,7 +2,6 @@
 
 #include "core/base/endian.h"
 #include "core/base/err.h"
-#include "core/base/limits.h"
 #include "core/thrift/thrift.h"
 #include "log/entry/state.h"
 #include "log/entry/values.h"

@@ -10,7 +10,6 @@
 #include "mesos/cram_md5.h"
 #include "mesos/proto.h"
 
-#include <assert.h>
 #include <cjson/cJSON.h>
 #include <stdlib.h>
 #include <utlist.h>

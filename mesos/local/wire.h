@@ -6,9 +6,7 @@
 #include "mesos/local/authn.h"
 #include "mesos/local/testing/faults.h"
 #include "mesos/local/agent/process/guard.h"
-#include "mesos/local/master/master.h"
 #include "mesos/local/options.h"
-#include "mesos/local/agent/runner.h"
 
 #include <uv.h>
 

@@ -1,6 +1,5 @@
 #include "admin/api/agents/exec_session.h"
 
-#include "admin/api/agents/sandbox.h"
 #include "admin/api/rpc/exchange.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"

@@ -2,7 +2,6 @@
 #ifndef AURORA_ADMIN_API_AGENTS_JOB_USAGE_H
 #define AURORA_ADMIN_API_AGENTS_JOB_USAGE_H
 
-#include "admin/api/agents/agents.h"
 #include "core/launch/task_group.h"
 #include "core/store/store.h"
 #include "net/http.h"

@@ -6,7 +6,6 @@
 #include "core/usage/advice.h"
 #include "net/http_client.h"
 
-#include <assert.h>
 #include <math.h>
 #include <stdlib.h>
 

@@ -3,7 +3,6 @@
 #define AURORA_ADMIN_API_AGENTS_SAMPLER_H
 
 #include "admin/api/agents/agents.h"
-#include "core/sched/sched.h"
 
 struct executors;
 

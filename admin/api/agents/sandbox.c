@@ -2,7 +2,6 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
-#include "core/base/text.h"
 #include "core/json/write.h"
 #include "core/launch/output_gap.h"
 #include "net/http_client.h"

@@ -1,7 +1,6 @@
 #include "admin/api/agents/survey.h"
 
 #include "core/base/err.h"
-#include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/json/tree.h"
 #include "core/launch/agent_features.h"

@@ -13,7 +13,6 @@
 #include "admin/api/auth/audit.h"
 #include "admin/api/auth/matcher.h"
 #include "admin/server/config/flags.h"
-#include "core/base/stats.h"
 #include "core/methods.h"
 #include "net/http.h"
 

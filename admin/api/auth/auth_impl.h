@@ -2,7 +2,6 @@
 #ifndef AURORA_ADMIN_API_AUTH_AUTH_IMPL_H
 #define AURORA_ADMIN_API_AUTH_AUTH_IMPL_H
 
-#include "admin/api/auth/accounts.h"
 #include "admin/api/auth/auth.h"
 #include "admin/api/auth/kerberos.h"
 #include "admin/api/auth/proxies.h"

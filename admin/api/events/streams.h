@@ -8,7 +8,6 @@
 #define AURORA_ADMIN_API_EVENTS_STREAMS_H
 
 #include "admin/api/events/events.h"
-#include "core/base/stats.h"
 #include "net/http.h"
 
 struct streams;

@@ -8,7 +8,6 @@
 
 #include "admin/server/config/webhook_file.h"
 #include "admin/api/events/events.h"
-#include "core/base/stats.h"
 #include "core/store/store.h"
 
 #include <uv.h>

@@ -12,7 +12,6 @@
 
 #include "admin/api/auth/auth.h"
 #include "admin/api/rpc/rpc.h"
-#include "core/base/stats.h"
 #include "core/sched/sched.h"
 #include "net/http.h"
 

@@ -3,7 +3,6 @@
 #ifndef AURORA_ADMIN_CLIENT_JOB_AGENT_NAMES_H
 #define AURORA_ADMIN_CLIENT_JOB_AGENT_NAMES_H
 
-#include "core/base/arena.h"
 #include "core/base/map.h"
 
 /* Zero-initialised. */

@@ -4,7 +4,6 @@
 #define AURORA_ADMIN_CLIENT_JOB_JOB_SET_H
 
 #include "admin/client/lib/keys.h"
-#include "admin/client/lib/rpc.h"
 
 struct set_job {
     struct job_key key;

@@ -2,7 +2,6 @@
 #ifndef AURORA_ADMIN_CLIENT_JOB_RELEASE_H
 #define AURORA_ADMIN_CLIENT_JOB_RELEASE_H
 
-#include "admin/client/lib/keys.h"
 #include "admin/client/lib/rpc.h"
 
 /* Calls a method that returns a release, and prints its remarks. */

@@ -3,7 +3,6 @@
 #define AURORA_ADMIN_CLIENT_JOB_ROLLING_RESTART_H
 
 #include "admin/client/lib/keys.h"
-#include "admin/client/lib/rpc.h"
 
 struct restart_outcome {
     bool is_unsupported; /* by the scheduler, so nothing was restarted */

@@ -3,7 +3,6 @@
 #define AURORA_ADMIN_CLIENT_JOB_ROLLOUT_H
 
 #include "admin/client/lib/keys.h"
-#include "admin/client/lib/rpc.h"
 
 /* --detach and --timeout */
 extern const struct option rollout_options[];

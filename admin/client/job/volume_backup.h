@@ -3,7 +3,6 @@
 #define AURORA_ADMIN_CLIENT_JOB_VOLUME_BACKUP_H
 
 #include "admin/client/job/transfer_watch.h"
-#include "admin/client/lib/rpc.h"
 
 /* Follows backupOffsite to its end, and prints the outcome of each item. */
 enum status backups_await_all(struct cluster *c);

@@ -2,7 +2,6 @@
 #include "admin/client/jobfile/jobfile.h"
 #include "core/base/text.h"
 #include "core/cron/schedule.h"
-#include "core/jobspec/field.h"
 #include "core/thrift/command_task.h"
 
 /* `paths` lists the value's place in the short, the long and Aurora's format. Evaluated jobs have no lines. */

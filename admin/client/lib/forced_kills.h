@@ -2,7 +2,6 @@
 #ifndef AURORA_ADMIN_CLIENT_LIB_FORCED_KILLS_H
 #define AURORA_ADMIN_CLIENT_LIB_FORCED_KILLS_H
 
-#include "admin/client/lib/keys.h"
 #include "admin/client/lib/rpc.h"
 
 /* For each round of a wait. */

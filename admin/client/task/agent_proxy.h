@@ -2,7 +2,6 @@
 #ifndef AURORA_ADMIN_CLIENT_TASK_AGENT_PROXY_H
 #define AURORA_ADMIN_CLIENT_TASK_AGENT_PROXY_H
 
-#include "admin/client/lib/http.h"
 #include "admin/client/lib/tasks.h"
 
 #include <sys/types.h>

@@ -12,7 +12,6 @@
 #include "core/thrift/job_key.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <unistd.h>
 
 /* The client enforces --timeout. The job's own limit is for a client whose machine has gone. */

@@ -10,7 +10,6 @@
 #define AURORA_ADMIN_SERVER_CLUSTER_BINDING_H
 
 #include "admin/server/config/flags.h"
-#include "log/log.h"
 #include "zk/session.h"
 
 struct binding;

@@ -9,7 +9,6 @@
 #include "net/libprocess.h"
 #include "zk/session.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 

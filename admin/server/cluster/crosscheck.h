@@ -8,7 +8,6 @@
 #define AURORA_ADMIN_SERVER_CLUSTER_CROSSCHECK_H
 
 #include "admin/server/cluster/members.h"
-#include "log/log.h"
 
 #define CROSSCHECK_INTERVAL_MS 500
 

@@ -4,7 +4,6 @@
 
 #include "admin/server/cluster/leadership.h"
 #include "admin/server/cluster/peers.h"
-#include "core/base/stats.h"
 
 /* See leadership_in_contact(). */
 bool group_status_in_contact(const struct leadership *l);

@@ -7,7 +7,6 @@
 #include "admin/server/cluster/leadership.h"
 #include "admin/server/config/flags.h"
 #include "core/base/limits.h"
-#include "core/base/stats.h"
 #include "zk/election.h"
 
 #include <uv.h>

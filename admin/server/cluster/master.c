@@ -9,7 +9,6 @@
 #include "zk/detector.h"
 #include "zk/group.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 

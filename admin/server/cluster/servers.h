@@ -4,7 +4,6 @@
 
 #include "admin/server/cluster/census.h"
 #include "admin/server/cluster/leadership.h"
-#include "admin/server/cluster/peers.h"
 #include "core/base/arena.h"
 
 /* The leader's parts. */

@@ -7,7 +7,6 @@
 #include "core/base/err.h"
 #include "core/base/logline.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 

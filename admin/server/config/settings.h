@@ -7,7 +7,6 @@
 #include "admin/server/config/notify_file.h"
 #include "admin/server/config/secret_keys.h"
 #include "admin/server/config/webhook_file.h"
-#include "core/sched/sched.h"
 #include "mesos/executors.h"
 
 struct environment_pattern;

@@ -3,7 +3,6 @@
 #define AURORA_CORE_PLACEMENT_FIT_FILTER_H
 
 #include "core/base/buf.h"
-#include "core/base/hash.h"
 #include "core/base/map.h"
 #include "core/placement/agents/attributes.h"
 #include "core/placement/offers/resources.h"

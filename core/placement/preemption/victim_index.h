@@ -10,7 +10,6 @@
 #define AURORA_CORE_PLACEMENT_PREEMPTION_VICTIM_INDEX_H
 
 #include "core/base/buf.h"
-#include "core/base/hash.h"
 #include "core/base/table.h"
 #include "core/placement/offers/resources.h"
 #include "core/placement/preemption/cost.h"

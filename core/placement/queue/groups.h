@@ -5,7 +5,6 @@
 #include "core/base/map.h"
 #include "core/placement/assign/policy.h"
 #include "core/placement/fit/filter.h"
-#include "core/placement/offers/offers.h"
 #include "core/placement/preemption/preemption.h"
 #include "core/placement/queue/secrets.h"
 #include "core/placement/queue/turns.h"

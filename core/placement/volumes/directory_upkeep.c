@@ -4,7 +4,6 @@
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
 #include "core/launch/transfer_task.h"
-#include "core/placement/placement_impl.h"
 #include "core/placement/volumes/storage_checks.h"
 #include "core/tasks/status.h"
 #include "core/thrift/job_key.h"

@@ -4,7 +4,6 @@
 #ifndef AURORA_MESOS_LOCAL_ENVIRONMENT_H
 #define AURORA_MESOS_LOCAL_ENVIRONMENT_H
 
-#include "mesos/local/agent/process/words.h"
 #include "mesos/local/master/master.h"
 
 #define ENVIRONMENT_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -4,7 +4,6 @@
 #define AURORA_MESOS_LOCAL_RUNNER_H
 
 #include "mesos/local/agent/process/guard.h"
-#include "mesos/local/agent/process/task_limits.h"
 #include "mesos/local/master/master.h"
 
 #include <uv.h>

@@ -3,7 +3,6 @@
 #ifndef AURORA_MESOS_LOCAL_FAULTS_H
 #define AURORA_MESOS_LOCAL_FAULTS_H
 
-#include "core/base/buf.h"
 #include "mesos/local/master/alarms.h"
 #include "net/libprocess.h"
 

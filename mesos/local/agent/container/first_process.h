@@ -5,7 +5,6 @@
 #include "mesos/local/agent/answer.h"
 
 #include <stdbool.h>
-#include <stdint.h>
 #include <sys/types.h>
 
 /* A zeroed one is closed. */
