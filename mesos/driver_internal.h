@@ -139,7 +139,6 @@ void driver_on_message(struct lp_process *p, const struct upid *from, struct str
 
 /* ---- driver_outgoing.c ---- */
 
-void driver_send_call(struct driver *d, Mesos__Scheduler__Call *call);
 void driver_send_subscribe(struct driver *d);
 void driver_send_probe(struct driver *d);
 /* Returns an offer that exceeds LIMIT_DRIVER_OFFERS. */

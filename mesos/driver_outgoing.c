@@ -15,7 +15,7 @@
 #include "mesos/mesos.pb-c.h"
 
 /* Every call except the first SUBSCRIBE carries the framework id. */
-void driver_send_call(struct driver *d, Mesos__Scheduler__Call *call)
+static void driver_send_call(struct driver *d, Mesos__Scheduler__Call *call)
 {
     Mesos__FrameworkID id = MESOS__FRAMEWORK_ID__INIT;
     id.value = (char *)d->framework_id.p;

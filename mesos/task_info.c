@@ -415,7 +415,7 @@ static const char *locked_agent_adapt(Mesos__TaskInfo *info, const struct launch
         if (executor_may_have(v->name))
             kept->variables[kept->n_variables++] = v;
         else
-            add_word(m, arena_strf(a, "%s=%s", v->name, v->value).p);
+            add_word(m, arena_textf(a, "%s=%s", v->name, v->value));
     }
     add_word(m, "/bin/sh");
     add_word(m, "-c");

@@ -29,7 +29,7 @@ static inline void loop_handle_closed(uv_handle_t *handle)
     free(handle);
 }
 
-/* Takes either kind. Its callback is not called again. */
+/* Takes any handle that begins a malloc'ed block. Its callback is not called again. */
 static inline void loop_handle_free(void *handle)
 {
     uv_close(handle, loop_handle_closed);

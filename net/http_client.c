@@ -138,7 +138,7 @@ static void conn_done(struct client_conn *c, bool all_used)
     call->status = m->status;
     call->ret_headers = m->headers;
     call->n_ret_headers = m->n_headers;
-    call->ret_body = (struct str){ (const char *)m->body.data, (uint32_t)m->body.len };
+    call->ret_body = buf_view(&m->body);
     if (call->take_body) {
         *call->take_body = m->body;
         m->body = (struct buf){ 0 };

@@ -194,7 +194,7 @@ static int on_headers_complete(llhttp_t *ll)
         if (ll->content_length <= TRUST_LENGTH_BYTES) buf_reserve(&m->body, ll->content_length + 1);
     }
     struct str expect = http_header_find(m->headers, m->n_headers, "Expect");
-    p->expects_continue = m->minor >= 1 && expect.n == 12 && !strncasecmp(expect.p, "100-continue", 12);
+    p->expects_continue = m->minor >= 1 && str_eq_nocase(expect, STR("100-continue"));
     return 0;
 }
 
@@ -284,23 +284,18 @@ bool http_parser_is_bare(const struct http_parser *p)
            !p->msg->n_headers && p->last_byte == '\n';
 }
 
-static bool is_named(const struct http_header *h, const char *name, size_t len)
-{
-    return h->name.n == len && !strncasecmp(h->name.p, name, len);
-}
-
 struct str http_header_find(const struct http_header *headers, uint32_t n, const char *name)
 {
-    size_t len = strlen(name);
+    struct str wanted = str_c(name);
     while (n-- > 0)
-        if (is_named(&headers[n], name, len)) return headers[n].value;
+        if (str_eq_nocase(headers[n].name, wanted)) return headers[n].value;
     return (struct str){ 0 };
 }
 
 uint32_t http_header_count(const struct http_header *headers, uint32_t n, const char *name)
 {
-    size_t len = strlen(name);
+    struct str wanted = str_c(name);
     uint32_t found = 0;
-    for (uint32_t i = 0; i < n; i++) found += is_named(&headers[i], name, len);
+    for (uint32_t i = 0; i < n; i++) found += str_eq_nocase(headers[i].name, wanted);
     return found;
 }

@@ -79,7 +79,7 @@ static bool read_url(struct post *p)
     p->port = url.port;
     set_headers(p, url.authority, authorization_of(url.login, &p->arena));
     const char *path = url.rest;
-    p->call.target = arena_strf(&p->arena, "%s%.*s", *path == '/' ? "" : "/", (int)strcspn(path, "#"), path).p;
+    p->call.target = arena_textf(&p->arena, "%s%.*s", *path == '/' ? "" : "/", (int)strcspn(path, "#"), path);
     return true;
 }
 

@@ -8,7 +8,6 @@
 #include <uv.h>
 
 struct http_poster;
-struct tls;
 
 struct http_post {
     struct str url, body; /* copied */

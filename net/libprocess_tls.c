@@ -63,11 +63,6 @@ static void warn_no_effect(struct str name, const char *reason)
     logline(LOG_WARN, "no-effect", "variable=" PREFIX "%s reason=\"%s\"", log_value(name).text, reason);
 }
 
-static bool is_named(struct str name, struct str wanted)
-{
-    return name.n == wanted.n && strncasecmp(name.p, wanted.p, name.n) == 0;
-}
-
 static bool is_known(struct str name)
 {
     struct str known = STR("CERT_FILE KEY_FILE CA_FILE CA_DIR SUPPORT_DOWNGRADE VERIFY_SERVER_CERT VERIFY_CERT "
@@ -75,7 +70,7 @@ static bool is_known(struct str name)
                            "HOSTNAME_VALIDATION_SCHEME ENABLE_SSL_V3 ENABLE_TLS_V1_0 ENABLE_TLS_V1_1 "
                            "ENABLE_TLS_V1_2 ENABLE_TLS_V1_3");
     while (known.n)
-        if (is_named(name, str_cut(&known, ' '))) return true;
+        if (str_eq_nocase(name, str_cut(&known, ' '))) return true;
     return false;
 }
 
@@ -85,7 +80,7 @@ static void warn_of_unread_variables(bool enabled)
     for (char **entry = environ; entry && *entry; entry++) {
         if (strncmp(*entry, PREFIX, strlen(PREFIX)) != 0) continue;
         struct str value = str_c(*entry + strlen(PREFIX)), name = str_cut(&value, '=');
-        if (!value.n || is_named(name, STR("ENABLED"))) continue;
+        if (!value.n || str_eq_nocase(name, STR("ENABLED"))) continue;
         if (!is_known(name))
             warn_no_effect(name, "unknown variable");
         else if (!enabled)

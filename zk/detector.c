@@ -64,7 +64,7 @@ static int pid_of_json(struct str data, struct buf *out)
     } else if (cJSON_IsString(ip) && cJSON_IsNumber(port)) {
         struct buf made = { 0 };
         buf_addf(&made, "master@%s:%d", ip->valuestring, port->valueint);
-        rc = looks_like_pid((struct str){ buf_cstr(&made), (uint32_t)made.len }) ? 0 : ERR_MALFORMED;
+        rc = looks_like_pid(buf_str(&made)) ? 0 : ERR_MALFORMED;
         if (!rc) buf_add(out, made.data, made.len);
         buf_release(&made);
     }

@@ -36,7 +36,6 @@ void zk_detector_free(struct zk_detector *d);
  * visible ASCII with an '@' and a later ':', and not longer than this. ERR_MALFORMED, ERR_UNSUPPORTED (label): out is
  * unchanged. */
 #define ZK_MASTER_PID_MAX 299
-struct buf;
 int zk_master_pid(struct str label, struct str data, struct buf *out);
 
 #endif

@@ -183,8 +183,8 @@ static void make_member(struct zk_election *e)
     struct buf p = { 0 }, json = { 0 };
     buf_addf(&p, "%s/member_", e->follower.path);
     zk_service_write(&json, &e->cfg.self, e->endpoint_name, ZK_AURORAS_READERS);
-    e->creating_member = zk_create(e->cfg.session, buf_cstr(&p), (struct str){ buf_cstr(&json), (uint32_t)json.len },
-                                   ZK_EPHEMERAL_NODE | ZK_SEQUENTIAL, on_advertised, e) == 0;
+    e->creating_member = zk_create(e->cfg.session, buf_cstr(&p), buf_str(&json), ZK_EPHEMERAL_NODE | ZK_SEQUENTIAL,
+                                   on_advertised, e) == 0;
     buf_release(&p);
     buf_release(&json);
 }

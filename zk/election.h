@@ -57,7 +57,6 @@ void zk_election_free(struct zk_election *e);
  *
  * Clients use the endpoint named "https", if there is one. Only the operator knows whether they trust the certificate,
  * so that name is used only if the flag says so. The other schedulers find the HTTPS port under "tls" in any case. */
-struct buf;
 enum zk_readers { ZK_OUR_READERS, ZK_AURORAS_READERS };
 void zk_service_write(struct buf *out, const struct zk_endpoint *e, const char *endpoint_name, enum zk_readers readers);
 int zk_service_read(struct str json, struct zk_endpoint *ret);

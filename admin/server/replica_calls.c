@@ -58,8 +58,7 @@ static struct api_replica describe_replica(const struct app *a, const struct rol
     uint64_t known = latest_known(a, who), newest = known;
     for (const struct attendee *other = roll->attendees; other < roll->attendees + roll->n; other++)
         if (other->present && latest_known(a, other) > newest) newest = latest_known(a, other);
-    r.has_lag = true;
-    r.lag = (int64_t)(newest - known);
+    THRIFT_SET(&r, lag, (int64_t)(newest - known));
     return r;
 }
 

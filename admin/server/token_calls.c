@@ -37,9 +37,8 @@ static const char *environment_problem(const struct sched_config *c, const struc
     if (g->kind == API_GRANT_KIND_PERMISSION || !g->value.p) return NULL;
     struct str environment = arena_str(a, job_key_split(g->value).environment);
     if (!identifier_valid(environment) || c->environment_ok(environment, c->environment_arg)) return NULL;
-    return arena_strf(a, "can match no job: %s is not an allowed environment. A pattern begins with the role",
-                      environment.p)
-        .p;
+    return arena_textf(a, "can match no job: %s is not an allowed environment. A pattern begins with the role",
+                       environment.p);
 }
 
 /* Appends nothing if there is no problem. */

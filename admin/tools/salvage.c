@@ -195,8 +195,8 @@ static int copy_files(const char *from, const char *to, struct arena *a)
 {
     for (unsigned i = 0; i < N_LOG_FILES; i++) {
         uv_fs_t request;
-        const char *target = arena_strf(a, "%s/%s", to, LOG_FILES[i]).p;
-        int rc = -uv_fs_copyfile(NULL, &request, arena_strf(a, "%s/%s", from, LOG_FILES[i]).p, target, 0, NULL);
+        const char *target = arena_textf(a, "%s/%s", to, LOG_FILES[i]);
+        int rc = -uv_fs_copyfile(NULL, &request, arena_textf(a, "%s/%s", from, LOG_FILES[i]), target, 0, NULL);
         uv_fs_req_cleanup(&request);
         if (rc == ENOENT) continue; /* older releases write fewer files */
         if (!rc) rc = sync_path(target);
@@ -210,7 +210,7 @@ int salvage_keep_copy(const char *path, const struct salvage *plan, struct buf *
     if (!plan->dropped_records) return 0;
 
     struct arena a = { 0 };
-    char *copy = (char *)arena_strf(&a, "%s/before-new-group.XXXXXX", path).p;
+    char *copy = (char *)arena_textf(&a, "%s/before-new-group.XXXXXX", path);
     if (!mkdtemp(copy)) {
         buf_addf(why, "log directory %s: cannot create a subdirectory for a copy: %s", path, strerror(errno));
         arena_release(&a);
@@ -221,7 +221,7 @@ int salvage_keep_copy(const char *path, const struct salvage *plan, struct buf *
     if (!rc) rc = sync_path(path);
     if (rc) {
         buf_addf(why, "log directory %s: cannot keep a copy: %s", path, strerror(rc));
-        for (unsigned i = 0; i < N_LOG_FILES; i++) (void)unlink(arena_strf(&a, "%s/%s", copy, LOG_FILES[i]).p);
+        for (unsigned i = 0; i < N_LOG_FILES; i++) (void)unlink(arena_textf(&a, "%s/%s", copy, LOG_FILES[i]));
         (void)rmdir(copy);
     } else {
         buf_adds(ret_copy, copy);

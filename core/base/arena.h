@@ -27,6 +27,7 @@ void *arena_extend(struct arena *a, const void *from, size_t n, size_t size);
 /* A copy that ends with a NUL. An unset str stays unset. */
 struct str arena_str(struct arena *a, struct str s);
 struct str arena_strf(struct arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+#define arena_textf(a, ...) (arena_strf(a, __VA_ARGS__).p)
 /* `from` becomes empty; what was allocated from it lives as long as `a`. Costs a constant time for each 256 KiB. */
 void arena_join(struct arena *a, struct arena *from);
 /* Frees everything. The arena is empty and can be used again. */

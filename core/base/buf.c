@@ -93,6 +93,15 @@ void buf_vaddf(struct buf *b, const char *fmt, va_list ap)
     b->len += (size_t)n;
 }
 
+bool buf_fail(struct buf *why, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    buf_vaddf(why, fmt, ap);
+    va_end(ap);
+    return false;
+}
+
 void buf_addf(struct buf *b, const char *fmt, ...)
 {
     va_list ap;

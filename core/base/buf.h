@@ -47,6 +47,8 @@ static inline void buf_add_str(struct buf *b, struct str s)
 }
 void buf_add_decimal(struct buf *b, int64_t v);
 void buf_addf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Appends the reason, and returns false. */
+bool buf_fail(struct buf *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void buf_vaddf(struct buf *b, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
 /* Removes the first n bytes. */
 void buf_consume(struct buf *b, size_t n);
@@ -69,6 +71,12 @@ const char *buf_cstr(struct buf *b);
 static inline struct str buf_str(struct buf *b)
 {
     return (struct str){ buf_cstr(b), (uint32_t)b->len };
+}
+
+/* The content without a NUL after it. Unset if the buffer has no memory. */
+static inline struct str buf_view(const struct buf *b)
+{
+    return (struct str){ (const char *)b->data, (uint32_t)b->len };
 }
 
 /* Unset if it is empty. */

@@ -198,9 +198,9 @@ struct stat_timer *stats_timer(struct stats *s, const char *name, const char *un
     t->name = (struct str){ total->name, (uint32_t)strlen(name) };
     t->unit = (struct str){ total->name + strlen(name) + 1, (uint32_t)strlen(unit) };
     t->events = stats_intf(s, "%s_events", name);
-    t->events_per_sec = stats_double(s, arena_strf(&a, "%s_events_per_sec", name).p);
-    t->total_per_sec = stats_double(s, arena_strf(&a, "%s_%s_total_per_sec", name, unit).p);
-    t->per_event = stats_double(s, arena_strf(&a, "%s_%s_per_event", name, unit).p);
+    t->events_per_sec = stats_double(s, arena_textf(&a, "%s_events_per_sec", name));
+    t->total_per_sec = stats_double(s, arena_textf(&a, "%s_%s_total_per_sec", name, unit));
+    t->per_event = stats_double(s, arena_textf(&a, "%s_%s_per_event", name, unit));
     arena_release(&a);
     struct stat *const all[] = { t->total, t->events, t->events_per_sec, t->total_per_sec, t->per_event };
     for (size_t i = 0; i < sizeof(all) / sizeof(struct stat *); i++) all[i]->in_timer = true;

@@ -32,6 +32,12 @@ static inline bool str_eq(struct str a, struct str b)
     return a.n == b.n && (a.p == b.p || memcmp(a.p, b.p, a.n) == 0);
 }
 
+/* Ignores the case of ASCII letters. An unset string equals "". */
+static inline bool str_eq_nocase(struct str a, struct str b)
+{
+    return a.n == b.n && (!a.n || strncasecmp(a.p, b.p, a.n) == 0);
+}
+
 static inline bool str_has_prefix(struct str s, const char *prefix)
 {
     size_t n = strlen(prefix);
@@ -119,6 +125,11 @@ static inline bool str_list_has(struct str list, char sep, struct str item)
     while (list.n)
         if (str_eq(str_cut(&list, sep), item)) return true;
     return false;
+}
+
+static inline bool str_is_one_of(struct str word, const char *words)
+{
+    return str_list_has(str_c(words), ' ', word);
 }
 
 #endif

@@ -124,7 +124,7 @@ void cmd_deschedule_cron_job(struct command *c)
     const struct api_job_record *record = record_load(c->s, key, c->a);
     bool is_suspended = record->goal == API_JOB_GOAL_STOPPED && record->kind == API_JOB_KIND_CRON;
     if (!j && !is_suspended) {
-        command_note(c, arena_strf(c->a, "Job %.*s is not scheduled with cron", STR_ARG(text)).p);
+        command_note(c, arena_textf(c->a, "Job %.*s is not scheduled with cron", STR_ARG(text)));
         return;
     }
     if (command_is_dry(c, "remove the cron job.")) return;

@@ -139,8 +139,7 @@ static struct str expand_nickname(struct str text)
     };
     text = str_trim(text);
     for (size_t i = 0; i < sizeof(nicknames) / sizeof(*nicknames); i++)
-        if (text.n == strlen(nicknames[i][0]) && strncasecmp(text.p, nicknames[i][0], text.n) == 0)
-            return str_c(nicknames[i][1]);
+        if (str_eq_nocase(text, str_c(nicknames[i][0]))) return str_c(nicknames[i][1]);
     return text;
 }
 

@@ -148,7 +148,7 @@ static const char *limit_of_raised_stop(const struct launch_plan *running, struc
     if (launch_command(running)->command.p && running->processes[0].place != SHELL_IS_PROCESS_1)
         of_shell = "not for processes that outlive the command's shell";
 
-    if (of_agent && of_shell) return arena_strf(a, "%s, and %s", of_agent, of_shell).p;
+    if (of_agent && of_shell) return arena_textf(a, "%s, and %s", of_agent, of_shell);
     return of_agent ? of_agent : of_shell;
 }
 

@@ -165,7 +165,7 @@ void cmd_scale_job(struct command *c)
     if (!job_is_known(c, args->job) || !job_is_counted(c, args->job) || !deployment_may_begin(c, args->job)) return;
     if (!args->has_instances || args->instances < 0) {
         REJECT(c, "instances must be at least 0 (got %s).",
-               args->has_instances ? arena_strf(c->a, "%d", args->instances).p : "none");
+               args->has_instances ? arena_textf(c->a, "%d", args->instances) : "none");
         return;
     }
 

@@ -44,7 +44,6 @@ struct str coordinator_request(const struct task *t, struct str task_key, int64_
     json_add_name(&b, STR("taskConfig"));
     int err = json_write(&b, &api_scheduled_task_desc, &api, JSON_SIMPLE);
     assert(!err); /* it has been stored */
-    (void)err;
     json_add_name(&b, STR("task"));
     json_write_string(&b, task_key, JSON_SIMPLE);
     if (countdown_ms >= 0) json_add_raw_field(&b, "forceMaintenanceCountdownMs", "\"%lld\"", (long long)countdown_ms);

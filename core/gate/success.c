@@ -143,9 +143,9 @@ static struct instance_finding judge_reach(struct sched *s, const struct service
     bool is_late = min_i64(q->waited_ms, spare_ms) > (r.has_failed ? REACH_PATIENCE_MS : q->deadline_ms);
     enum finding finding = is_late ? FOUND_FAILED : FOUND_UNDECIDED;
     if (r.has_failed)
-        return (struct instance_finding){ finding, arena_strf(a, "cannot be reached by edge %.*s", STR_ARG(r.edge)).p };
+        return (struct instance_finding){ finding, arena_textf(a, "cannot be reached by edge %.*s", STR_ARG(r.edge)) };
     if (r.edge.p)
-        return (struct instance_finding){ finding, arena_strf(a, "is not known to edge %.*s", STR_ARG(r.edge)).p };
+        return (struct instance_finding){ finding, arena_textf(a, "is not known to edge %.*s", STR_ARG(r.edge)) };
     return (struct instance_finding){ finding, "gets no requests, because no edge is in contact" };
 }
 

@@ -187,7 +187,7 @@ static bool directories_admit(struct command *c, const struct launch_plan *plan,
 
         bool is_only_absent = !storage_is_mounted(plan, d->key) && !hides_directory(c->s, d, plan);
         bool is_accepted = terms >= PATHS_START_EMPTY || (terms == PATHS_REVERT && is_only_absent);
-        const char *owner = arena_strf(c->a, "the shared directory \"%.*s\"", STR_ARG(d->key->name)).p;
+        const char *owner = arena_textf(c->a, "the shared directory \"%.*s\"", STR_ARG(d->key->name));
         if (!report_loss(c, job, directory_path_of_job(d, job), owner, is_accepted)) return false;
     }
     return true;
@@ -207,7 +207,7 @@ static bool host_paths_admit(struct command *c, const struct launch_plan *plan, 
 
             /* An import has brought the files. */
             if (store_first_job_volume(c->s->store, plan->task->job) && !task_data_mb(last)) continue;
-            const char *owner = arena_strf(c->a, "the host's %.*s", STR_ARG(v->host_path)).p;
+            const char *owner = arena_textf(c->a, "the host's %.*s", STR_ARG(v->host_path));
             if (!report_loss(c, plan->task->job, after.paths[i], owner, terms >= PATHS_START_EMPTY)) return false;
         }
     }

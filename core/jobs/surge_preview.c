@@ -150,7 +150,7 @@ static void warn_of_places(struct command *c, const struct preview *x)
     for (uint32_t i = 0; i < x->n; i++) {
         if (places < x->change.extras) {
             warn_of_missing_extra(c, x,
-                                  i ? arena_strf(c->a, "from instance %d on, no agent has the capacity", x->ids[i]).p
+                                  i ? arena_textf(c->a, "from instance %d on, no agent has the capacity", x->ids[i])
                                     : "no agent has the capacity");
             return;
         }

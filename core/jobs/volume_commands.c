@@ -300,7 +300,7 @@ void cmd_mark_data_lost(struct command *c)
 
 static struct str drain_warning(struct command *c, const struct api_persistent_volume *v)
 {
-    const char *instance = arena_strf(c->a, "%s/%d", job_key_text(v->job, c->a).p, v->instance).p;
+    const char *instance = arena_textf(c->a, "%s/%d", job_key_text(v->job, c->a).p, v->instance);
     const struct listed_transfer *t = transfer_of_instance(c->s, v->job, v->instance);
     const struct api_persistent_volume *present = store_instance_volume(c->s->store, v->job, v->instance);
     if (t && str_eq(t->api.target_id, v->id) && present && !str_eq(present->host, v->host))

@@ -10,7 +10,7 @@ static const char *describe_stored_values(const struct field *f, struct arena *a
 {
     double scale = f->scale > 0 ? f->scale : 1;
     if (f->type->is_numeric)
-        return arena_strf(a, "a whole number from %.0f to %.0f", f->min * scale, field_max(f) * scale).p;
+        return arena_textf(a, "a whole number from %.0f to %.0f", f->min * scale, field_max(f) * scale);
     if (!f->choices) return f->type->expected;
 
     struct buf text = { 0 };

@@ -90,7 +90,7 @@ bool check_files(struct checked_task *t)
         const struct api_task_file *file = &c->files[i];
         if (!check_path(t, file) || (file->mount.p && !check_mount(t, file))) return false;
 
-        const char *where = arena_strf(r->arena, "files: %s", report_quote(r, file->path)).p;
+        const char *where = arena_textf(r->arena, "files: %s", report_quote(r, file->path));
         if (!file->text.p) return report_error(r, NULL, "%s requires \"text\"", where);
         if (file->has_mode && (file->mode & ~0777 || !(file->mode & 0400)))
             return report_error(r, NULL, "%s: \"mode\" must be from 400 to 777 in octal (got %o)", where,

@@ -102,7 +102,7 @@ static void check_shell_command(const struct api_task_config *task, const char *
             continue;
         const char *instead = "use it in a template file";
         if (p.kind == PLACEHOLDER_PORT)
-            instead = arena_strf(r->arena, "write $%s", command_task_port_variable(p.name, r->arena).p).p;
+            instead = arena_textf(r->arena, "write $%s", command_task_port_variable(p.name, r->arena).p);
         report_warning(r, NULL, "%s%s: %s is not expanded in a shell command; %s", where, field,
                        report_quote(r, p.whole), instead);
         return;
@@ -122,7 +122,7 @@ void check_shell_commands(const struct api_task_config *task, const struct api_c
     check_commands_of(task, "", command, r);
     for (uint32_t i = 0; i < command->n_sidecars && i < LIMIT_TASK_SIDECARS; i++) {
         struct api_command_task process = command_task_of_sidecar(&command->sidecars[i]);
-        const char *where = arena_strf(r->arena, "sidecar %s: ", report_quote(r, command->sidecars[i].name)).p;
+        const char *where = arena_textf(r->arena, "sidecar %s: ", report_quote(r, command->sidecars[i].name));
         check_commands_of(task, where, &process, r);
     }
 }

@@ -104,14 +104,14 @@ static bool check_process(struct checked_task *t, const char *where, const struc
     if (!check_variables(t, where, c)) return false;
 
     const struct api_health_check *check = c->health_check;
-    if (check && !check_arguments(t, arena_strf(r->arena, "%shealth.command", where).p, check->arguments,
+    if (check && !check_arguments(t, arena_textf(r->arena, "%shealth.command", where), check->arguments,
                                   check->n_arguments, &(bool){ false }))
         return false;
 
     bool has_shell = false;
-    return check_arguments(t, arena_strf(r->arena, "%sentrypoint", where).p, c->entrypoint, c->n_entrypoint,
+    return check_arguments(t, arena_textf(r->arena, "%sentrypoint", where), c->entrypoint, c->n_entrypoint,
                            &has_shell) &&
-           check_arguments(t, arena_strf(r->arena, "%sargs", where).p, c->arguments, c->n_arguments, &has_shell) &&
+           check_arguments(t, arena_textf(r->arena, "%sargs", where), c->arguments, c->n_arguments, &has_shell) &&
            check_health_port(t, where, c->health_check);
 }
 
@@ -125,7 +125,7 @@ static bool check_sidecar(struct checked_task *t, const struct api_sidecar *s)
     if (!str_is_alnum_or(s->name, "_-") || s->name.n > LIMIT_SIDECAR_NAME_BYTES)
         return report_error(r, NULL, "sidecars: a name must have 1 to %d letters, digits, '_' and '-' (got %s)",
                             LIMIT_SIDECAR_NAME_BYTES, report_quote(r, s->name));
-    const char *where = arena_strf(r->arena, "sidecar \"%s\": ", s->name.p).p;
+    const char *where = arena_textf(r->arena, "sidecar \"%s\": ", s->name.p);
     for (const struct api_sidecar *other = t->command->sidecars; other < s; other++)
         if (str_eq(other->name, s->name)) return report_error(r, NULL, "%sthe name is used twice", where);
 

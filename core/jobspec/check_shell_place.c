@@ -42,7 +42,7 @@ bool check_shell_place(const struct api_task_config *task, const struct api_comm
     warn_of_doubts("", shell_choose_place(task, command), r);
     for (uint32_t i = 0; i < command->n_sidecars && i < LIMIT_TASK_SIDECARS; i++) {
         struct api_command_task process = command_task_of_sidecar(&command->sidecars[i]);
-        const char *where = arena_strf(r->arena, "sidecar %s: ", report_quote(r, command->sidecars[i].name)).p;
+        const char *where = arena_textf(r->arena, "sidecar %s: ", report_quote(r, command->sidecars[i].name));
         warn_of_doubts(where, shell_choose_place(task, &process), r);
         has_shell |= process.command.n > 0;
     }

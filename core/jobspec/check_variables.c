@@ -38,7 +38,7 @@ void check_variable_names(const struct api_task_config *task, const struct api_c
     for (uint32_t k = 0; k < command->n_sidecars && k < LIMIT_TASK_SIDECARS; k++) {
         const struct api_sidecar *s = &command->sidecars[k];
         if (!s->command.p) continue;
-        const char *where = arena_strf(r->arena, "sidecar %s: ", report_quote(r, s->name)).p;
+        const char *where = arena_textf(r->arena, "sidecar %s: ", report_quote(r, s->name));
         for (uint32_t i = 0; i < s->n_environment; i++) check_name(r, where, s->environment_keys[i]);
         for (uint32_t i = 0; i < s->n_templates; i++) check_name(r, where, s->templates_keys[i]);
         for (uint32_t i = 0; i < s->n_secrets; i++) check_name(r, where, s->secrets_keys[i]);
@@ -102,7 +102,7 @@ static bool check_templates(struct checked_task *t, const char *where, const str
 
     for (uint32_t i = 0; i < c->n_templates; i++) {
         struct env_variable template = { c->templates_keys[i], c->templates[i] };
-        const char *name = arena_strf(r->arena, "%senv: %s", where, report_quote(r, template.name)).p;
+        const char *name = arena_textf(r->arena, "%senv: %s", where, report_quote(r, template.name));
         if (!check_variable(t, name, template, placeholders_name_secret(template.value))) return false;
         if (!check_placeholders(t, name, template.value, IN_TEMPLATE)) return false;
     }
@@ -130,7 +130,7 @@ static bool check_env_file(const struct checked_task *t, const char *where, cons
                             where, LIMIT_SECRET_VARIABLES, file->n_values);
 
     for (uint32_t i = 0; i < file->n_values; i++) {
-        const char *name = arena_strf(r->arena, "%senv_file: %s", where, report_quote(r, file->values_keys[i])).p;
+        const char *name = arena_textf(r->arena, "%senv_file: %s", where, report_quote(r, file->values_keys[i]));
         if (!check_variable(t, name, (struct env_variable){ file->values_keys[i], file->values[i] }, true))
             return false;
     }

@@ -13,7 +13,7 @@ enum { LAST_PLAIN_COMMAND_FIELD = 4 };
 
 static const char *quoted_field(const char *name, struct arena *a)
 {
-    return arena_strf(a, "Field \"%s\"", name).p;
+    return arena_textf(a, "Field \"%s\"", name);
 }
 
 bool has_docker_secrets(const struct draft *d, const struct field *f)
@@ -58,7 +58,7 @@ static bool read_command(const struct api_task_config *task, struct api_command_
 
 static const char *quoted_row(const struct field *f, struct arena *a)
 {
-    if (f->partly) return arena_strf(a, "%s with %s", quoted_field(f->name, a), f->partly).p;
+    if (f->partly) return arena_textf(a, "%s with %s", quoted_field(f->name, a), f->partly);
     return quoted_field(f->name, a);
 }
 

@@ -122,7 +122,7 @@ const char *entry_field_name(const struct draft *d, const struct node *n)
     const char *quoted = report_quote(d->report, n->name);
     struct str name = { quoted + 1, (uint32_t)(strrchr(quoted, '"') - quoted - 1) };
     if (!n->parent || !n->parent->name.p) return arena_str(d->arena, name).p;
-    return arena_strf(d->arena, "%s.%.*s", entry_field_name(d, n->parent), STR_ARG(name)).p;
+    return arena_textf(d->arena, "%s.%.*s", entry_field_name(d, n->parent), STR_ARG(name));
 }
 
 /* ---- writing ---- */
@@ -163,7 +163,7 @@ static void read_group(struct draft *d, const struct field *f, const struct node
 {
     assert(f != NULL);
     if (n->kind != NODE_OBJECT) {
-        report_mismatch(d, f, n, arena_strf(d->arena, "an object such as {\"%s\": ...}", name_in_group(f + 1, f)).p);
+        report_mismatch(d, f, n, arena_textf(d->arena, "an object such as {\"%s\": ...}", name_in_group(f + 1, f)));
         return;
     }
     fields_read(d, f, n);

@@ -63,11 +63,11 @@ static const struct spelling *find_meant(struct str word, bool is_closed)
 
 static const char *corrected(struct str word, const struct spelling *meant, struct arena *a)
 {
-    if (!meant->has_name) return arena_strf(a, "%%%s%%", meant->keyword).p;
+    if (!meant->has_name) return arena_textf(a, "%%%s%%", meant->keyword);
     str_cut(&word, ':');
     struct str name = str_trim(word);
     if (!secret_name_valid(name)) name = STR("NAME");
-    return arena_strf(a, "%%%s:%.*s%%", meant->keyword, STR_ARG(name)).p;
+    return arena_textf(a, "%%%s:%.*s%%", meant->keyword, STR_ARG(name));
 }
 
 /* `text` has no placeholder. */

@@ -119,8 +119,8 @@ void report_unknown_fields(struct draft *d, const struct field *f, const struct 
 
         const char *meant = suggest_name(n->name, known);
         report_error(d->report, n, "unknown field %s%s%s", report_quote(d->report, n->name),
-                     f ? arena_strf(d->arena, " in \"%s\"", f->name).p : "",
-                     meant ? arena_strf(d->arena, "; did you mean \"%s\"?", meant).p : "");
+                     f ? arena_textf(d->arena, " in \"%s\"", f->name) : "",
+                     meant ? arena_textf(d->arena, "; did you mean \"%s\"?", meant) : "");
         return;
     }
 }

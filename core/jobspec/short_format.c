@@ -168,7 +168,7 @@ static void check_combinations(struct draft *d, const struct node *object)
         const struct node *n = strip_prefix(&path, "command.") ? given_field(object, f->name) : NULL;
         if (n && (!f->needs_0_3 || f->needs_0_3(d, f)))
             report_error(d->report, n, "field \"%s\" requires \"command\" or an image, without \"executor\"%s", f->name,
-                         f->partly && f->needs_0_3 ? arena_strf(d->arena, ", if it has %s", f->partly).p : "");
+                         f->partly && f->needs_0_3 ? arena_textf(d->arena, ", if it has %s", f->partly) : "");
     }
 }
 

@@ -107,8 +107,7 @@ static void read_batch(struct draft *d, const struct field *f, const struct node
         return;
     }
 
-    d->settings->has_update_group_size = true;
-    d->settings->update_group_size = batches->group_sizes[0];
+    THRIFT_SET(d->settings, update_group_size, batches->group_sizes[0]);
     if (n->kind != NODE_ARRAY) return;
     d->settings->update_strategy = ARENA_NEW(d->arena, struct api_job_update_strategy);
     d->settings->update_strategy->var_batch_strategy = batches;

@@ -43,7 +43,7 @@ static struct api_mesos_fetcher_uri uri_with_defaults(struct str url, struct are
 static void read_fetch_switch(struct draft *d, const struct node *n, bool *has, bool *value)
 {
     if (!n) return;
-    struct field f = { .name = arena_strf(d->arena, "fetch.%s", n->name.p).p };
+    struct field f = { .name = arena_textf(d->arena, "fetch.%s", n->name.p) };
     struct scalar parsed;
     *has = field_parse(d, &f, &field_type_boolean, n, &parsed);
     *value = parsed.number != 0;

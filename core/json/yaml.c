@@ -105,7 +105,7 @@ static bool next_event(struct translation *t)
     const char *problem = p->problem ? p->problem : "out of memory";
     if (p->error == YAML_READER_ERROR) return reject(t, text_locate(t->yaml, t->yaml.p + p->problem_offset), problem);
     const char *advice = advice_for(t->yaml, problem, p->context ? p->context : "");
-    return reject(t, location_of(p->problem_mark), arena_strf(&t->values, "invalid YAML: %s%s", problem, advice).p);
+    return reject(t, location_of(p->problem_mark), arena_textf(&t->values, "invalid YAML: %s%s", problem, advice));
 }
 
 static bool is_json_number(struct str text)

@@ -28,14 +28,9 @@ static bool consists_of(struct str text, const char *characters)
     return text.n > 0;
 }
 
-static bool is_one_of(struct str word, const char *words)
-{
-    return str_list_has(str_c(words), ' ', word);
-}
-
 static bool is_boolean(struct str value)
 {
-    return is_one_of(value, "true false");
+    return str_is_one_of(value, "true false");
 }
 
 static bool is_count(struct str value)
@@ -84,11 +79,11 @@ static bool is_tmpfs(struct str value)
     if (!is_directory(str_cut(&value, ':'))) return false;
     while (value.n) {
         struct str option = str_cut(&value, ',');
-        if (is_one_of(option, TMPFS_SWITCHES)) continue;
+        if (str_is_one_of(option, TMPFS_SWITCHES)) continue;
 
         /* A size may be a share of the machine's memory. */
         if (str_has_prefix(option, "size=") && option.p[option.n - 1] == '%') option.n--;
-        if (!is_one_of(str_cut(&option, '='), TMPFS_NUMBERS) || !is_size(option)) return false;
+        if (!str_is_one_of(str_cut(&option, '='), TMPFS_NUMBERS) || !is_size(option)) return false;
     }
     return true;
 }
@@ -100,19 +95,19 @@ static bool is_default_capability(struct str value)
     if (!is_name(value)) return false;
     for (uint32_t i = 0; i < value.n; i++) upper[i] = (char)toupper((unsigned char)value.p[i]);
     size_t prefix_bytes = str_has_prefix(str_c(upper), "CAP_") ? strlen("CAP_") : 0;
-    return is_one_of(str_c(upper + prefix_bytes), CAPABILITIES);
+    return str_is_one_of(str_c(upper + prefix_bytes), CAPABILITIES);
 }
 
 static bool is_restriction(struct str value)
 {
-    return is_one_of(value, "no-new-privileges no-new-privileges:true no-new-privileges=true");
+    return str_is_one_of(value, "no-new-privileges no-new-privileges:true no-new-privileges=true");
 }
 
 static bool is_ulimit(struct str value)
 {
     /* The host handles a core dump. */
-    if (is_one_of(value, "core=0 core=0:0")) return true;
-    return is_one_of(str_cut(&value, '='), ULIMITS) && consists_of(value, DIGITS "-:");
+    if (str_is_one_of(value, "core=0 core=0:0")) return true;
+    return str_is_one_of(str_cut(&value, '='), ULIMITS) && consists_of(value, DIGITS "-:");
 }
 
 /* `env` and `env-file` read the agent's variables and files. `platform` replaces the image that other roles use. */

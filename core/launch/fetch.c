@@ -149,34 +149,30 @@ const char *launch_fetch_problem(const struct launch_plan *plan, const struct la
             problem = target_problem(plan, policy, unpacked);
         }
         if (problem)
-            return arena_strf(a, "fetch: a file's name %s (got \"%.*s\"); choose another with \"file\"", problem,
-                              STR_ARG(shown))
-                .p;
+            return arena_textf(a, "fetch: a file's name %s (got \"%.*s\"); choose another with \"file\"", problem,
+                               STR_ARG(shown));
 
         bool lacks_script = fetch.unpacker == UNPACK_BY_SCRIPT && !launch_command(plan)->command.p;
         if (lacks_script && !fetch.sha256.p)
-            return arena_strf(a,
-                              "fetch: Mesos cannot unpack \"%.*s\" safely for this container, because root would "
-                              "follow the archive's links; use \"command\", whose shell unpacks it, or set "
-                              "\"extract\": false, or put the content into the image",
-                              STR_ARG(shown))
-                .p;
+            return arena_textf(a,
+                               "fetch: Mesos cannot unpack \"%.*s\" safely for this container, because root would "
+                               "follow the archive's links; use \"command\", whose shell unpacks it, or set "
+                               "\"extract\": false, or put the content into the image",
+                               STR_ARG(shown));
 
         /* An executor has no script either, but only a volume and Docker's settings are at stake. */
         bool mesos_unpacks =
             fetch.unpacker == UNPACK_BY_MESOS && mesos_may_see_archive(&plan->task->mesos_fetcher_uris[i]);
         if (mesos_unpacks && plan->in_docker && policy->denies_docker_config)
-            return arena_strf(a,
-                              "fetch: \"%.*s\" could hold settings for Docker, which needs "
-                              "-allow_fetched_docker_config; set \"extract\": false and let the task unpack it",
-                              STR_ARG(shown))
-                .p;
+            return arena_textf(a,
+                               "fetch: \"%.*s\" could hold settings for Docker, which needs "
+                               "-allow_fetched_docker_config; set \"extract\": false and let the task unpack it",
+                               STR_ARG(shown));
         if (!launch_runs_command(plan) && plan->has_data && mesos_unpacks)
-            return arena_strf(a,
-                              "fetch: Mesos would unpack \"%.*s\" over the volume of \"data\"; set \"extract\": false "
-                              "and let the task unpack it",
-                              STR_ARG(shown))
-                .p;
+            return arena_textf(a,
+                               "fetch: Mesos would unpack \"%.*s\" over the volume of \"data\"; set \"extract\": false "
+                               "and let the task unpack it",
+                               STR_ARG(shown));
     }
     return NULL;
 }

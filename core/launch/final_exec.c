@@ -40,11 +40,6 @@ struct simple_command {
     bool is_awaited;   /* it is a program, and the shell remains */
 };
 
-static bool is_among(struct str word, const char *words)
-{
-    return str_list_has(str_c(words), ' ', word);
-}
-
 /* ---------------- words ---------------- */
 
 static bool next_is(const struct scanner *s, const char *characters)
@@ -156,14 +151,14 @@ static void end_choice(struct scanner *s)
 /* For each word up to the name of a command. */
 static void follow_keyword(struct scanner *s, struct str word)
 {
-    if (is_among(word, "if case")) {
+    if (str_is_one_of(word, "if case")) {
         s->depth++;
         *current_choice(s) = (struct choice){ 0 };
     } else if (str_eq(word, STR("then"))) {
         current_choice(s)->waits = false; /* that was the condition */
-    } else if (is_among(word, "elif else")) {
+    } else if (str_is_one_of(word, "elif else")) {
         end_branch(s);
-    } else if (is_among(word, "fi esac")) {
+    } else if (str_is_one_of(word, "fi esac")) {
         end_choice(s);
     }
 }
@@ -172,7 +167,7 @@ static void follow_keyword(struct scanner *s, struct str word)
 
 static bool precedes_name(struct str word)
 {
-    if (is_among(word, KEYWORDS)) return true;
+    if (str_is_one_of(word, KEYWORDS)) return true;
     return memchr(word.p, '=', word.n) && variable_name_valid(str_cut(&word, '='));
 }
 
@@ -222,7 +217,7 @@ static void follow_command(struct scanner *s, const struct simple_command *c, co
         choice->waits = previous->is_awaited && str_eq(previous->before, STR("&&")) && str_eq(c->before, STR("||"));
     }
 
-    bool leaves_branch = s->depth && str_eq(c->name, STR("exit")) && !is_among(c->before, "|| &&");
+    bool leaves_branch = s->depth && str_eq(c->name, STR("exit")) && !str_is_one_of(c->before, "|| &&");
     if (!leaves_branch) return;
 
     /* A fixed status other than 0 follows the report of an error, not a server. */
@@ -259,10 +254,10 @@ struct command_ending command_ending_of(struct str command)
         if (!c.name.n && str_eq(c.joint, STR("\n"))) continue;
 
         c.before = previous.joint;
-        bool is_forked = is_among(c.joint, "| &") || str_eq(c.before, STR("|"));
-        bool is_program = c.name.n && !is_among(c.name, BRIEF_COMMANDS) && !str_eq(c.name, function);
+        bool is_forked = str_is_one_of(c.joint, "| &") || str_eq(c.before, STR("|"));
+        bool is_program = c.name.n && !str_is_one_of(c.name, BRIEF_COMMANDS) && !str_eq(c.name, function);
         c.is_exec = !is_forked && str_eq(c.name, STR("exec")) && c.argument.n;
-        c.is_awaited = is_program && !c.is_exec && !is_among(c.name, BUILTINS);
+        c.is_awaited = is_program && !c.is_exec && !str_is_one_of(c.name, BUILTINS);
         last = c;
 
         /* Nothing after it can run. */
@@ -272,7 +267,7 @@ struct command_ending command_ending_of(struct str command)
             break;
         }
 
-        bool is_unreachable = previous.is_exec && is_among(c.before, "|| &&");
+        bool is_unreachable = previous.is_exec && str_is_one_of(c.before, "|| &&");
         if (is_unreachable) continue;
 
         /* A parenthesis ends a pattern of `case`. */
@@ -285,7 +280,7 @@ struct command_ending command_ending_of(struct str command)
         if (!is_program && !is_forked) continue;
 
         /* If a program follows an `exec`, the shell may remain, and as process 1 it would pass on no signal. */
-        ends_in_exec = c.is_exec && !is_among(c.argument, IDLE_PROGRAMS);
+        ends_in_exec = c.is_exec && !str_is_one_of(c.argument, IDLE_PROGRAMS);
         note_program(&ending, &c, is_forked);
     }
 

@@ -89,7 +89,7 @@ const char *host_paths_problem(struct str list, const struct launch_plan *plan, 
 {
     struct launch_volumes volumes = launch_volumes(plan);
     if (volumes.n > MAX_VOLUMES)
-        return arena_strf(a, "\"volumes\" must have at most %d entries (got %u)", MAX_VOLUMES, volumes.n).p;
+        return arena_textf(a, "\"volumes\" must have at most %d entries (got %u)", MAX_VOLUMES, volumes.n);
 
     struct str role = plan->task->job->role;
     for (uint32_t i = 0; i < volumes.n; i++) {
@@ -97,12 +97,11 @@ const char *host_paths_problem(struct str list, const struct launch_plan *plan, 
         bool is_read_only = v->has_mode && v->mode == API_MODE_RO;
         struct str shown = utf8_cut(v->host_path, LIMIT_LOG_VALUE_BYTES);
         if (!is_granted(list, role, v->host_path, is_read_only))
-            return arena_strf(a, "-allowed_host_paths lacks %.*s:%.*s%s", STR_ARG(role), STR_ARG(shown),
-                              is_read_only ? ":ro" : "")
-                .p;
+            return arena_textf(a, "-allowed_host_paths lacks %.*s:%.*s%s", STR_ARG(role), STR_ARG(shown),
+                               is_read_only ? ":ro" : "");
 
         const char *problem = target_problem(plan, i);
-        if (problem) return arena_strf(a, "The mount point of %.*s %s", STR_ARG(shown), problem).p;
+        if (problem) return arena_textf(a, "The mount point of %.*s %s", STR_ARG(shown), problem);
     }
     return NULL;
 }

@@ -283,9 +283,8 @@ static const char *image_problem(const struct launch_plan *plan, const struct la
         if (!plan->processes[i].has_image) continue;
         struct str name = image_name(plan, i, a), shown = utf8_cut(name, LIMIT_LOG_VALUE_BYTES);
         if (!image_is_trusted(name, policy->trusted_images))
-            return arena_strf(a, "image: must be in the scheduler's -trusted_images (got \"%.*s\"); use \"docker\"",
-                              STR_ARG(shown))
-                .p;
+            return arena_textf(a, "image: must be in the scheduler's -trusted_images (got \"%.*s\"); use \"docker\"",
+                               STR_ARG(shown));
     }
     return NULL;
 }

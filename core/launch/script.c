@@ -350,7 +350,7 @@ struct str script_with_mark(struct str script, const char *mark, struct arena *a
 
 const char *script_mark_variable(const char *mark, struct arena *a)
 {
-    return arena_strf(a, "AURORA_SESSION=[%s]", mark).p;
+    return arena_textf(a, "AURORA_SESSION=[%s]", mark);
 }
 
 struct str script_of_reaper(const char *mark, struct arena *a)

@@ -157,19 +157,17 @@ static const char *process_size_error(const struct launch_plan *plan, const stru
 {
     uint64_t bytes = launch_bytes(plan, process, policy, a);
     if (bytes > LIMIT_LAUNCH_BYTES)
-        return arena_strf(a,
-                          "command and environment must have at most %u bytes at launch, where Mesos encodes them and "
-                          "may count the environment twice (got %llu); fetch large content as a file",
-                          LIMIT_LAUNCH_BYTES, (unsigned long long)bytes)
-            .p;
+        return arena_textf(a,
+                           "command and environment must have at most %u bytes at launch, where Mesos encodes them and "
+                           "may count the environment twice (got %llu); fetch large content as a file",
+                           LIMIT_LAUNCH_BYTES, (unsigned long long)bytes);
 
     const struct api_health_check *check = process->command.health_check;
     bytes = check && check->command.p ? fitting_check_script(plan, process, a).n + 1 : 0;
     for (uint32_t i = 0; check && i < check->n_arguments; i++) bytes += check->arguments[i].n + 1 + sizeof(char *);
     if (bytes > LIMIT_LAUNCH_BYTES)
-        return arena_strf(a, "healthCheck.command must have at most %u bytes at launch (got %llu)", LIMIT_LAUNCH_BYTES,
-                          (unsigned long long)bytes)
-            .p;
+        return arena_textf(a, "healthCheck.command must have at most %u bytes at launch (got %llu)", LIMIT_LAUNCH_BYTES,
+                           (unsigned long long)bytes);
     return NULL;
 }
 
@@ -178,7 +176,7 @@ const char *launch_size_error(const struct launch_plan *plan, const struct launc
     const char *error = process_size_error(plan, &plan->processes[0], policy, a);
     for (uint32_t i = 1; !error && i < plan->n_processes && i <= LIMIT_TASK_SIDECARS; i++) {
         error = process_size_error(plan, &plan->processes[i], policy, a);
-        if (error) error = arena_strf(a, "sidecars[%u]: %s", i - 1, error).p;
+        if (error) error = arena_textf(a, "sidecars[%u]: %s", i - 1, error);
     }
     return error;
 }

@@ -17,8 +17,8 @@ bool secret_name_valid(struct str name)
 
 const char *secret_path(struct str role, struct str environment, struct str name, struct arena *a)
 {
-    if (!environment.p) return arena_strf(a, "%.*s/%.*s", STR_ARG(role), STR_ARG(name)).p;
-    return arena_strf(a, "%.*s/%.*s/%.*s", STR_ARG(role), STR_ARG(environment), STR_ARG(name)).p;
+    if (!environment.p) return arena_textf(a, "%.*s/%.*s", STR_ARG(role), STR_ARG(name));
+    return arena_textf(a, "%.*s/%.*s/%.*s", STR_ARG(role), STR_ARG(environment), STR_ARG(name));
 }
 
 const char *secret_path_in_job(const struct api_job_key *job, const struct secret *secret, struct arena *a)

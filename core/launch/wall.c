@@ -61,7 +61,7 @@ const char *launch_wall_gap(const struct launch_plan *plan, struct arena *a)
     if (is_docker_task(plan->task)) {
         struct str name = find_escaping_parameter(plan);
         if (!name.p) return NULL;
-        return arena_strf(a, "with the Docker parameter %.*s, it can reach every job", STR_ARG(name)).p;
+        return arena_textf(a, "with the Docker parameter %.*s, it can reach every job", STR_ARG(name));
     }
 
     if (launch_escapes_role(plan))

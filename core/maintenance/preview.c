@@ -82,9 +82,9 @@ static void plan_pinned(struct preview *x, const struct leaving_group *g, const 
     /* --even-if-blocked states that instances stop without a successor. It says nothing about their data. */
     bool is_stated = p->blocks_drain && x->request->when_blocked == API_WHEN_BLOCKED_PROCEED;
     const char *instance =
-        arena_strf(&x->command.arena, "%s/%d", job_key_text(p->job, &x->command.arena).p, p->instance).p;
+        arena_textf(&x->command.arena, "%s/%d", job_key_text(p->job, &x->command.arena).p, p->instance);
     const char *cure =
-        p->blocks_drain ? "" : arena_strf(&x->command.arena, " 'aurora volume move %s' moves both.", instance).p;
+        p->blocks_drain ? "" : arena_textf(&x->command.arena, " 'aurora volume move %s' moves both.", instance);
     plan_add(&x->steps, is_stated ? API_PLAN_STEP_KIND_STOP : API_PLAN_STEP_KIND_HARM,
              "%s cannot move from %.*s%s: %s.%s", instance, STR_ARG(p->host),
              p->lacks_extra ? " at full size, and will be down while it moves" : ", and will be down", p->reason.p,
@@ -170,7 +170,7 @@ static const char *why_release_delays(struct sched *s, const struct task *t)
 
     struct str release = gate_lock_forecast(s, t, GATE_DRAIN);
     if (!release.p) return NULL;
-    return arena_strf(&s->step.scratch, "stays until the end of %s, or the drain's timeout.", release.p).p;
+    return arena_textf(&s->step.scratch, "stays until the end of %s, or the drain's timeout.", release.p);
 }
 
 static void plan_task(struct sched *s, struct preview *x, const struct task *t)

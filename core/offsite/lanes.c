@@ -35,7 +35,7 @@ static void on_deadline(struct sched *s, struct sched_timer *t)
     struct lane *lane = container_of(t, struct lane, deadline);
     long long secs = lane->limit_ms / 1000;
     lane->has_timed_out = true;
-    lane_cancel(s, lane, arena_strf(&s->step.scratch, "it has reached its time limit of %lld seconds", secs).p);
+    lane_cancel(s, lane, arena_textf(&s->step.scratch, "it has reached its time limit of %lld seconds", secs));
 }
 
 void lane_start(struct sched *s, struct lane *lane, struct offsite_work work, int64_t limit_ms,

@@ -56,8 +56,8 @@ static int64_t overdue_ms(const struct item *it)
 static const char *name_of(const struct item *it, struct arena *a)
 {
     if (!it->api->job) return "the scheduler's state";
-    if (it->instance != SHARED_DIRECTORY) return arena_strf(a, "instance %d", it->instance).p;
-    return arena_strf(a, "the shared directory %s", job_key_text(it->api->job, a).p).p;
+    if (it->instance != SHARED_DIRECTORY) return arena_textf(a, "instance %d", it->instance);
+    return arena_textf(a, "the shared directory %s", job_key_text(it->api->job, a).p);
 }
 
 static struct str why_overdue(const struct sched *s, const struct item *it, struct arena *a)
@@ -95,8 +95,8 @@ static void note_unloaded(struct sched *s, const struct item *it, struct str sub
 static const char *argument_for(const struct item *it, struct arena *a)
 {
     const char *job = job_key_text(it->api->job, a).p;
-    if (it->instance == SHARED_DIRECTORY) return arena_strf(a, "--shared %s", job).p;
-    return arena_strf(a, "%s/%d", job, it->instance).p;
+    if (it->instance == SHARED_DIRECTORY) return arena_textf(a, "--shared %s", job);
+    return arena_textf(a, "%s/%d", job, it->instance);
 }
 
 /* Reports a volume that is in use, has lost its schedule, and has had no copy since. */

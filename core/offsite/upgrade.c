@@ -19,7 +19,7 @@ static void on_dumped(struct sched *s, struct lane *lane, const struct offsite_r
         const char *advice = "--id loads an earlier dump";
         transfer_abort(
             s, id,
-            arena_strf(&s->step.scratch, "the dump of the old version has failed (%s): %s", advice, result->error.p).p);
+            arena_textf(&s->step.scratch, "the dump of the old version has failed (%s): %s", advice, result->error.p));
         return;
     }
     (void)snprintf(lane->upgrade_copy_id, sizeof(lane->upgrade_copy_id), "%.*s", STR_ARG(result->copy_id));

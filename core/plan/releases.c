@@ -179,9 +179,8 @@ void plan_release(struct command *c, struct call_plan *plan, const struct releas
     for (uint32_t i = 0; plan_is_needed(plan) && i < o->draft->n_jobs; i++) plan_job(c, plan, o, i);
     if (o->active) plan_active_release(c, plan, o);
     if (o->queued) {
-        command_note(c, arena_strf(c->a, "This %s release %d, which has not begun.",
-                                   plan->is_shown ? "would replace" : "replaces", o->queued)
-                            .p);
+        command_note(c, arena_textf(c->a, "This %s release %d, which has not begun.",
+                                    plan->is_shown ? "would replace" : "replaces", o->queued));
         plan_add(plan, API_PLAN_STEP_KIND_CANCEL, "This replaces release %d, which has not begun.", o->queued);
     }
     plan_lock(c, plan, o);

@@ -314,9 +314,8 @@ static bool check_left_jobs(struct command *c, const struct api_stored_applicati
         struct api_job_key key = application_job(app, i);
         if (request_job(request, &key) || !job_is_live(c->s, &key)) continue;
         if (request->prune) return true;
-        command_note(c, arena_strf(c->a, "%s is not in the file, and keeps running; --prune stops it.",
-                                   job_key_text(&key, c->a).p)
-                            .p);
+        command_note(c, arena_textf(c->a, "%s is not in the file, and keeps running; --prune stops it.",
+                                    job_key_text(&key, c->a).p));
     }
     return false;
 }
@@ -327,7 +326,7 @@ static void note_failing_services(struct command *c, const struct admission *m)
     for (uint32_t i = 0; i < m->found.n_jobs; i++) {
         if (!m->is_failing[i] || m->found.jobs[i].action != API_RELEASE_ACTION_NONE) continue;
         struct str job = job_key_text(m->found.jobs[i].key, c->a);
-        command_note(c, arena_strf(c->a, "%s is failing, and the file does not change it.", job.p).p);
+        command_note(c, arena_textf(c->a, "%s is failing, and the file does not change it.", job.p));
     }
 }
 

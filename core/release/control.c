@@ -91,7 +91,7 @@ static void refuse_to_guess(struct command *c, const struct api_stored_applicati
         const struct api_stored_release *r = release_find(c->s, app->key, app->releases[i]);
         if (!r || !release_is_deployed(r->info)) continue;
         const char *remark = r->info->number == present ? " (the present one)" : "";
-        numbers = arena_strf(c->a, "%s%s%d%s", numbers, *numbers ? ", " : "", r->info->number, remark).p;
+        numbers = arena_textf(c->a, "%s%s%d%s", numbers, *numbers ? ", " : "", r->info->number, remark);
     }
 
     if (!*numbers || (app->n_releases == 1 && !app->active))

@@ -53,7 +53,7 @@ static bool fail_for_rejection(struct sched *s, struct execution *x, struct api_
                                struct str error)
 {
     struct str cause = utf8_cut(error, LIMIT_STATUS_MESSAGE_BYTES);
-    return forward_fail(s, x, j, arena_strf(&s->step.scratch, "%s %.*s", reason, STR_ARG(cause)).p, error);
+    return forward_fail(s, x, j, arena_textf(&s->step.scratch, "%s %.*s", reason, STR_ARG(cause)), error);
 }
 
 /* ---------------- beginning ---------------- */
@@ -315,7 +315,7 @@ static const char *describe_failed_update(struct sched *s, const struct api_rele
 {
     struct arena *a = &s->step.scratch;
     cause = utf8_cut(cause, LIMIT_STATUS_MESSAGE_BYTES);
-    const char *text = arena_strf(a, "Its update has failed.%s%.*s", cause.n ? " " : "", STR_ARG(cause)).p;
+    const char *text = arena_textf(a, "Its update has failed.%s%.*s", cause.n ? " " : "", STR_ARG(cause));
 
     return job_add_crash(s, j, text);
 }
@@ -368,7 +368,7 @@ static const char *why_run_failed(const struct api_job_run *run, struct arena *a
         return "Its task or its agent was lost, so the outcome is unknown. It may still be running.";
     if (run->reason_code == API_JOB_REASON_RUN_UNKNOWN) return "The outcome is unknown.";
     if (run->state != API_JOB_STATE_FAILED) return "It was stopped before it had completed.";
-    return e ? arena_strf(a, "It %s.", exit_words(e, a)).p : "Its run has failed.";
+    return e ? arena_textf(a, "It %s.", exit_words(e, a)) : "Its run has failed.";
 }
 
 static bool follow_run(struct sched *s, struct execution *x, struct api_release_job *j)

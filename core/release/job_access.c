@@ -142,7 +142,7 @@ const char *job_add_crash(struct sched *s, const struct api_release_job *j, cons
 {
     struct arena *a = &s->step.scratch;
     const struct api_task_exit *crash = job_failure_since(s, j->key, j->was_down ? 0 : j->started_ms);
-    return crash ? arena_strf(a, "%s The task %s.", sentence, exit_words(crash, a)).p : sentence;
+    return crash ? arena_textf(a, "%s The task %s.", sentence, exit_words(crash, a)) : sentence;
 }
 
 const char *job_add_cause(struct sched *s, const struct api_release_job *j, const char *sentence)
@@ -153,12 +153,12 @@ const char *job_add_cause(struct sched *s, const struct api_release_job *j, cons
     for (int i = 0; t && i < LIMIT_STATUS_LOOKS && task_is_available(s, t); i++) t = store_job_previous(job, t);
 
     /* A crash is the cause, unless the instance that is not available has a trouble of its own. */
-    if (job_is_blocked(s, j->key)) return arena_strf(a, "%s It lacks room, quota or a secret.", sentence).p;
+    if (job_is_blocked(s, j->key)) return arena_textf(a, "%s It lacks room, quota or a secret.", sentence);
     const char *with_crash = job_add_crash(s, j, sentence);
     if (with_crash != sentence && !(t && t->unhealthy)) return with_crash;
 
     const char *why = t ? task_why_unavailable(s, t) : NULL;
-    return why ? arena_strf(a, "%s Instance %d %s.", sentence, t->instance_id, why).p : sentence;
+    return why ? arena_textf(a, "%s Instance %d %s.", sentence, t->instance_id, why) : sentence;
 }
 
 bool job_was_redeployed(struct sched *s, const struct api_release_job *j)

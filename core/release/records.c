@@ -98,7 +98,7 @@ struct api_stored_application *application_of_call(struct command *c, const stru
     const struct api_application_member *member = member_find(c->s, key);
     const char *advice = "See 'aurora app list'.";
     if (member)
-        advice = arena_strf(c->a, "That is a job; its application is %s.", key_text(c->s, member->application).p).p;
+        advice = arena_textf(c->a, "That is a job; its application is %s.", key_text(c->s, member->application).p);
     else if (store_job(c->s->store, key))
         advice = "That is a job without an application; see 'aurora job status'.";
     REJECT(c, "Application %s does not exist. %s", key_text(c->s, key).p, advice);

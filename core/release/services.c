@@ -146,7 +146,7 @@ static void note_failure(struct sched *s, struct execution *x, struct api_releas
     } else if (j->was_down && (!x->release->reverts_to || is_unchanged(j))) {
         note_still_down(s, x, j);
     } else {
-        const char *reason = arena_strf(&s->step.scratch, "It does not work. %s", why.p).p;
+        const char *reason = arena_textf(&s->step.scratch, "It does not work. %s", why.p);
         (void)forward_fail(s, x, j, job_add_crash(s, j, reason), (struct str){ 0 });
     }
 }

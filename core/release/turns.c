@@ -39,12 +39,12 @@ void execution_claim_lock(struct sched *s, struct execution *x)
     x->op.claim = (struct lock_claim){ .rank = r->reverts_to ? LOCK_RECOVERY : LOCK_PLANNED,
                                        .key = x->op.record.application,
                                        .application = lock_application(r->application),
-                                       .noun = arena_strf(&x->op.arena, "release %d", r->number).p,
-                                       .remedy = arena_strf(&x->op.arena, "app abort %s", application.p).p,
+                                       .noun = arena_textf(&x->op.arena, "release %d", r->number),
+                                       .remedy = arena_textf(&x->op.arena, "app abort %s", application.p),
                                        .since_ms = r->created_ms };
     if (r->reverts_to)
         x->op.claim.remedy =
-            arena_strf(&x->op.arena, "app revert --even-if-blocked --to %d %s", r->reverts_to, application.p).p;
+            arena_textf(&x->op.arena, "app revert --even-if-blocked --to %d %s", r->reverts_to, application.p);
 
     /* Under a new leader, a release that has begun goes before all that wait. */
     if (execution_has_begun(x)) x->op.claim.since_ms = INT64_MIN;

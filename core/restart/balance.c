@@ -91,14 +91,14 @@ const char *balance_obstacle(struct sched *s, const struct job *j)
 {
     if (!s->connected) return "the scheduler is not connected to Mesos";
     const char *rival = gate_rival(s, GATE_REBALANCE, j, NULL);
-    if (rival) return arena_strf(&s->step.scratch, "a rebalance gives way to %s", rival).p;
+    if (rival) return arena_textf(&s->step.scratch, "a rebalance gives way to %s", rival);
 
     const struct config *config = config_of(j);
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++) {
         if (!is_regular(t)) continue;
         if (t->config != config) return "the instances have different versions";
         if (!task_is_available(s, t))
-            return arena_strf(&s->step.scratch, "instance %d %s", t->instance_id, task_why_unavailable(s, t)).p;
+            return arena_textf(&s->step.scratch, "instance %d %s", t->instance_id, task_why_unavailable(s, t));
     }
     return NULL;
 }

@@ -67,7 +67,7 @@ static bool follow_wish(struct sched *s, struct pacer *p, struct api_job_restart
     bool is_in_vain = wish->verdict == GATE_WAITS_FOR_RIVAL || (wish->is_stuck && !may_pass);
     int64_t left_ms = restart_time_left_ms(s, store_job_of(wish->wish.task), r);
     if (is_in_vain || left_ms < 0)
-        return give_up(s, r, arena_strf(&s->step.scratch, "instance %d %s", wish->instance, gate_why(wish)).p);
+        return give_up(s, r, arena_textf(&s->step.scratch, "instance %d %s", wish->instance, gate_why(wish)));
 
     if (wish->verdict == GATE_WAITS_FOR_ROOM) forget_move(s, p);
     pacer_look_within(s, p, p->balance ? left_ms + 1 : CHOICE_MS);

@@ -211,7 +211,7 @@ static enum api_openness judge_omission(struct reading *x, const struct file_job
 
     if (guard)
         object_to_route(x, route,
-                        arena_strf(x->a, "leads to the same port as %s, which has a password", guard->host.p).p);
+                        arena_textf(x->a, "leads to the same port as %s, which has a password", guard->host.p));
     else if (!is_public(job, route) && bypasses_stored_password(x, job, route))
         object_to_route(x, route, "leads to a port that has a password");
     else if (leaves_guarded_wildcard(x, job, route))

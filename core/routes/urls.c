@@ -10,7 +10,7 @@ struct str route_url(const struct sched *s, const struct api_route *route, struc
     const struct api_feature_record *first = store_next_record(s->store, API_RECORD_KIND_EDGE, NULL);
     if (first && first->edge) port = is_plain ? first->edge->http_port : first->edge->https_port;
 
-    const char *port_text = port == usual ? "" : arena_strf(a, ":%d", port).p;
+    const char *port_text = port == usual ? "" : arena_textf(a, ":%d", port);
     const char *path = route->path.n > 1 ? route->path.p : "";
     return arena_strf(a, "%s://%s%s%s", is_plain ? "http" : "https", route->host.p, port_text, path);
 }

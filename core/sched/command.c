@@ -70,7 +70,7 @@ bool command_is_dry(struct command *c, const char *would, ...)
 
 const char *command_count(struct command *c, uint32_t n, const char *noun)
 {
-    return arena_strf(c->a, "%u %s%s", n, noun, n == 1 ? "" : "s").p;
+    return arena_textf(c->a, "%u %s%s", n, noun, n == 1 ? "" : "s");
 }
 
 void command_note(struct command *c, const char *text)
@@ -231,7 +231,7 @@ static bool method_suits_group(struct command *c)
     if (!c->method->excludes_java || !sched_group_is_mixed(c->s)) return true;
 
     /* Only a leader knows the level of all voters. */
-    return command_ready(c) && command_group_ok(c, arena_strf(c->a, "The method %s", c->method->idl->name).p);
+    return command_ready(c) && command_group_ok(c, arena_textf(c->a, "The method %s", c->method->idl->name));
 }
 
 void command_run(struct sched *s, const struct sched_event *ev)

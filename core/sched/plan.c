@@ -59,7 +59,7 @@ const char *plan_instances(struct call_plan *p, const int32_t *ids, uint32_t n)
 {
     enum { MAX_BYTES = 200 };
     assert(n > 0);
-    if (n == 1) return arena_strf(p->arena, "instance %d", ids[0]).p;
+    if (n == 1) return arena_textf(p->arena, "instance %d", ids[0]);
 
     struct buf list = { 0 };
     for (uint32_t first = 0, last = 0; first < n; first = ++last) {
@@ -71,7 +71,7 @@ const char *plan_instances(struct call_plan *p, const int32_t *ids, uint32_t n)
         buf_addf(&list, "%s%d", first ? ", " : "", ids[first]);
         if (last > first) buf_addf(&list, "-%d", ids[last]);
     }
-    const char *text = arena_strf(p->arena, "%u instances (%s)", n, buf_cstr(&list)).p;
+    const char *text = arena_textf(p->arena, "%u instances (%s)", n, buf_cstr(&list));
     buf_release(&list);
     return text;
 }

@@ -73,7 +73,6 @@ static void apply(struct step *st, const struct api_op *op)
 {
     int err = store_apply(st->store, op);
     assert(err == 0);
-    (void)err;
 }
 
 /* ---------------- size ---------------- */

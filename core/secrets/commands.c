@@ -87,9 +87,8 @@ static const char *secret_users_text(struct command *c, const struct api_secret_
     assert(secret->n_jobs > 0);
     const char *first = job_key_text(&secret->jobs[0], c->a).p;
     if (secret->n_jobs == 1) return first;
-    return arena_strf(c->a, "%s and %s%s", first, secret->more_jobs ? "more than " : "",
-                      command_count(c, secret->n_jobs - 1, "other job"))
-        .p;
+    return arena_textf(c->a, "%s and %s%s", first, secret->more_jobs ? "more than " : "",
+                       command_count(c, secret->n_jobs - 1, "other job"));
 }
 
 static void plan_new_value(struct command *c, struct call_plan *plan, const struct secret_search *found)
@@ -285,7 +284,7 @@ void cmd_set_secret(struct command *c)
     if (keep_replaced(c, old, 0))
         command_note(
             c,
-            arena_strf(c->a, "Replaced another value. 'aurora secret restore %s' brings it back for 30 days.", text).p);
+            arena_textf(c->a, "Replaced another value. 'aurora secret restore %s' brings it back for 30 days.", text));
     store_value(c, (struct api_stored_secret){ .role = args->role,
                                                .name = args->name,
                                                .environment = args->environment,
@@ -421,7 +420,7 @@ static void finish_deletion(struct command *c, struct batched_read *read)
     if (!plan_settle(c, &d->plan)) return;
 
     if (d->plan.is_shown)
-        command_note(c, arena_strf(c->a, "Dry run: this would delete the secret %s.", name).p);
+        command_note(c, arena_textf(c->a, "Dry run: this would delete the secret %s.", name));
     else
         secret_remove(c->s, secret->role, secret->environment, secret->name);
 }

@@ -115,7 +115,7 @@ static const char *metric_name(struct sched *s, const struct watched_job *w)
 {
     const char *reason = tenum_name(&api_job_reason_enum, w->shown_reason);
     assert(reason);
-    return arena_strf(&s->step.scratch, "job_needs_attention_%s/%s", w->by_text.key.p, reason).p;
+    return arena_textf(&s->step.scratch, "job_needs_attention_%s/%s", w->by_text.key.p, reason);
 }
 
 /* Only jobs that need attention have a metric of their own. */

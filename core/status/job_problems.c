@@ -65,7 +65,7 @@ static const char *memory_words(const char *message, struct arena *a)
     const char *field = str_eq(str_cut(&rest, ' '), STR("limits.ram:")) ? "limits.ram" : "ram";
     int64_t mb;
     if (!text_parse_i64(str_cut(&rest, ' '), &mb)) return NULL;
-    return arena_strf(a, "ran out of memory; raise \"%s\", which is %lld MB", field, (long long)mb).p;
+    return arena_textf(a, "ran out of memory; raise \"%s\", which is %lld MB", field, (long long)mb);
 }
 
 const char *exit_words(const struct api_task_exit *e, struct arena *a)
@@ -94,7 +94,7 @@ const char *exit_words(const struct api_task_exit *e, struct arena *a)
         if (strstr(e->message.p, causes[i].phrase)) return causes[i].words;
 
     /* A stored exit has 0 in the place of an unknown status. */
-    if (e->exit_status) return arena_strf(a, "exited with status %d", e->exit_status).p;
+    if (e->exit_status) return arena_textf(a, "exited with status %d", e->exit_status);
     if (e->status == API_SCHEDULE_STATUS_FINISHED) return "exited with status 0";
     return "failed";
 }

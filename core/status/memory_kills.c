@@ -58,7 +58,7 @@ static void report_lost_process(struct sched *s, struct job_kills *k, const stru
     k->limit_mb = limit.mb;
     buf_set(&k->sidecar, sidecar);
 
-    const char *whose = sidecar.n ? arena_strf(a, "the sidecar %.*s of ", STR_ARG(sidecar)).p : "";
+    const char *whose = sidecar.n ? arena_textf(a, "the sidecar %.*s of ", STR_ARG(sidecar)) : "";
     struct str cause = blames_machine
                            ? STR("was killed because the machine ran out of memory")
                            : arena_strf(a, "ran out of memory, and was killed; raise \"%s\", which is %lld MB",

@@ -380,7 +380,6 @@ static uint64_t hash_struct(uint64_t kind, struct str key, const struct tdesc *d
     struct buf b = { 0 };
     int err = tbinary_write(&b, d, obj);
     assert(!err);
-    (void)err;
     uint64_t h = hash_bytes(b.data, b.len, hash_bytes(key.p, key.n, kind));
     buf_release(&b);
     return h;

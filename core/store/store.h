@@ -164,9 +164,7 @@ uint32_t store_query_bound(const struct store *s, const struct api_task_query *q
 uint32_t store_query_elements(const struct api_task_query *q);
 /* Whether the query selects every task. Offset and limit do not select tasks, but a page of them. */
 bool store_query_is_unlimited(const struct api_task_query *q);
-/* The tasks of a job: first those that have not ended, then the others, each least recently changed first. */
-struct task_list store_job_tasks(const struct store *s, const struct api_job_key *key, struct arena *a);
-/* Only those that have not ended. */
+/* The tasks of a job that have not ended, least recently changed first. */
 struct task_list store_job_current_tasks(const struct store *s, const struct api_job_key *key, struct arena *a);
 /* Tasks in any status of the set (core/store/task_status.h). */
 struct task_list store_status_tasks(const struct store *s, uint32_t statuses, struct arena *a);

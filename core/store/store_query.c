@@ -17,15 +17,6 @@ static void add_index(struct task_list *out, const struct index_list *l, enum ta
     for (struct slot *slot = l ? l->head : NULL; slot; slot = slot->link[i].next) out->v[out->n++] = slot->task;
 }
 
-struct task_list store_job_tasks(const struct store *s, const struct api_job_key *key, struct arena *a)
-{
-    struct job_entry *j = store_job_entry(s, key);
-    struct task_list out = list_of(a, j ? j->pub.n_tasks : 0);
-    add_index(&out, j ? &j->current : NULL, BY_JOB);
-    add_index(&out, j ? &j->ended : NULL, BY_JOB);
-    return out;
-}
-
 struct task_list store_job_current_tasks(const struct store *s, const struct api_job_key *key, struct arena *a)
 {
     struct job_entry *j = store_job_entry(s, key);

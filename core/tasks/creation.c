@@ -149,7 +149,6 @@ static void apply_prepared(struct sched *s, const struct api_op *op)
 {
     int err = store_apply(s->store, op);
     assert(!err);
-    (void)err;
 }
 
 static void commit(struct sched *s, struct creation *k)

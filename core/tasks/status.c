@@ -126,8 +126,8 @@ static struct task_order order_of(struct sched *s, const struct status_update *u
 static void count_delivery(struct sched *s, int source, int64_t micros)
 {
     if (!s->count.delivery[source].time) {
-        const char *name = arena_strf(&s->step.scratch, "task_delivery_delay_%s", source_name(source)).p;
-        const char *requests = arena_strf(&s->step.scratch, "%s_requests", name).p;
+        const char *name = arena_textf(&s->step.scratch, "task_delivery_delay_%s", source_name(source));
+        const char *requests = arena_textf(&s->step.scratch, "%s_requests", name);
         s->count.delivery[source].time = stats_timer(s->stats, requests, "micros");
         s->count.delivery[source].alias = stats_timer(s->stats, name, "micros");
         s->count.delivery[source].percentiles = stats_percentiles(s->stats, name);

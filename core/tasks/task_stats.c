@@ -72,7 +72,7 @@ static void count_attribute(struct sched *s, const struct api_host_attributes *h
 static const char *end_stat_name(struct sched *s, const struct task *t, enum api_schedule_status status)
 {
     struct str job = job_key_text(task_job(t), &s->step.scratch);
-    return arena_strf(&s->step.scratch, "tasks_%s_%.*s", status_name(status), STR_ARG(job)).p;
+    return arena_textf(&s->step.scratch, "tasks_%s_%.*s", status_name(status), STR_ARG(job));
 }
 
 static void count_end(struct sched *s, const struct task *t)

@@ -57,7 +57,7 @@ static const char *wrong_secs(const char *field, double secs, bool allow_zero, s
 {
     if ((allow_zero ? secs >= 0 : secs > 0) && secs <= 86400) return NULL;
     const char *least = allow_zero ? "at least 0" : "greater than 0";
-    return arena_strf(a, "%s must be %s and at most 86400 (got %g)", field, least, secs).p;
+    return arena_textf(a, "%s must be %s and at most 86400 (got %g)", field, least, secs);
 }
 
 static bool is_header_value(struct str value)
@@ -65,11 +65,6 @@ static bool is_header_value(struct str value)
     for (uint32_t i = 0; i < value.n; i++)
         if (iscntrl((unsigned char)value.p[i])) return false;
     return str_trim(value).n > 0;
-}
-
-static bool is_same_name(struct str a, struct str b)
-{
-    return a.n == b.n && strncasecmp(a.p, b.p, a.n) == 0;
 }
 
 static bool check_has_headers(const struct api_health_check *check)
@@ -92,7 +87,7 @@ bool command_task_has_check_headers(const struct api_command_task *command)
 int http_check_find_header(const struct api_http_check *http, struct str name)
 {
     for (uint32_t i = 0; i < http->n_headers; i++)
-        if (is_same_name(http->headers_keys[i], name)) return (int)i;
+        if (str_eq_nocase(http->headers_keys[i], name)) return (int)i;
     return -1;
 }
 
@@ -101,20 +96,19 @@ const char *http_check_headers_problem(const struct api_http_check *http, struct
     uint32_t bytes = 0;
     for (uint32_t i = 0; i < http->n_headers; i++) bytes += http->headers_keys[i].n + http->headers[i].n;
     if (http->n_headers > LIMIT_CHECK_HEADERS || bytes > LIMIT_CHECK_HEADER_BYTES)
-        return arena_strf(a, "must have at most %d headers and %d bytes (got %u and %u)", LIMIT_CHECK_HEADERS,
-                          LIMIT_CHECK_HEADER_BYTES, http->n_headers, bytes)
-            .p;
+        return arena_textf(a, "must have at most %d headers and %d bytes (got %u and %u)", LIMIT_CHECK_HEADERS,
+                           LIMIT_CHECK_HEADER_BYTES, http->n_headers, bytes);
 
     for (uint32_t i = 0; i < http->n_headers; i++) {
         struct str name = http->headers_keys[i];
         if (!str_is_alnum_or(name, "-_"))
-            return arena_strf(a, "must have names of letters, digits, - and _ (got %s)", log_value(name).text).p;
+            return arena_textf(a, "must have names of letters, digits, - and _ (got %s)", log_value(name).text);
         if (http_check_find_header(http, name) != (int)i)
-            return arena_strf(a, "must have %.*s only once", STR_ARG(name)).p;
-        if (is_same_name(name, STR("Content-Length")) || is_same_name(name, STR("Transfer-Encoding")))
-            return arena_strf(a, "must not have %.*s, because a check has no body", STR_ARG(name)).p;
+            return arena_textf(a, "must have %.*s only once", STR_ARG(name));
+        if (str_eq_nocase(name, STR("Content-Length")) || str_eq_nocase(name, STR("Transfer-Encoding")))
+            return arena_textf(a, "must not have %.*s, because a check has no body", STR_ARG(name));
         if (!is_header_value(http->headers[i]))
-            return arena_strf(a, "must have a value for %.*s, without control characters", STR_ARG(name)).p;
+            return arena_textf(a, "must have a value for %.*s, without control characters", STR_ARG(name));
     }
     return NULL;
 }
@@ -134,7 +128,7 @@ static const char *wrong_in_check(const struct api_health_check *h, struct arena
     if (http && strstr(http->path.p, CHECK_HEADERS_MARK))
         return "healthCheck.http.path must not contain " CHECK_HEADERS_MARK;
     const char *rule = http ? http_check_headers_problem(http, a) : NULL;
-    if (rule) return arena_strf(a, "healthCheck.http.headers %s", rule).p;
+    if (rule) return arena_textf(a, "healthCheck.http.headers %s", rule);
 
     const char *wrong = wrong_secs("healthCheck.delaySecs", h->delay_secs, true, a);
     if (!wrong) wrong = wrong_secs("healthCheck.intervalSecs", h->interval_secs, true, a);
@@ -142,11 +136,10 @@ static const char *wrong_in_check(const struct api_health_check *h, struct arena
     if (!wrong) wrong = wrong_secs("healthCheck.gracePeriodSecs", h->grace_period_secs, true, a);
     int failures = h->max_consecutive_failures;
     if (!wrong && failures < 0)
-        wrong = arena_strf(a, "healthCheck.maxConsecutiveFailures must not be negative (got %d)", failures).p;
+        wrong = arena_textf(a, "healthCheck.maxConsecutiveFailures must not be negative (got %d)", failures);
     if (!wrong && h->has_unavailable_after && (h->unavailable_after < 1 || h->unavailable_after - 1 > failures))
-        wrong = arena_strf(a, "healthCheck.unavailableAfter must be from 1 to maxConsecutiveFailures + 1 (got %d)",
-                           h->unavailable_after)
-                    .p;
+        wrong = arena_textf(a, "healthCheck.unavailableAfter must be from 1 to maxConsecutiveFailures + 1 (got %d)",
+                            h->unavailable_after);
     return wrong;
 }
 
@@ -205,7 +198,7 @@ static const char *wrong_in_task(const struct api_command_task *t, struct arena 
         const struct api_sidecar *s = &t->sidecars[i];
         struct api_command_task process = command_task_of_sidecar(s);
         wrong = wrong_in_task(&process, a);
-        if (wrong) wrong = arena_strf(a, "sidecars[%u]: %s", i, wrong).p;
+        if (wrong) wrong = arena_textf(a, "sidecars[%u]: %s", i, wrong);
     }
     return wrong;
 }

@@ -127,8 +127,8 @@ static int read_bool(struct reader *r, const struct place *p, bool *ret)
         int err = check(r, p, jsonin_borrow_string(&r->in, &word));
         if (err) return err;
         word = str_trim(word);
-        *ret = word.n == 4 && strncasecmp(word.p, "true", 4) == 0;
-        bool is_false = word.n == 5 && strncasecmp(word.p, "false", 5) == 0;
+        *ret = str_eq_nocase(word, STR("true"));
+        bool is_false = str_eq_nocase(word, STR("false"));
         return *ret || is_false ? 0 : fail(r, p, ERR_INVALID, "not true or false");
     }
     bool yes = jsonin_accept_word(&r->in, STR("true"));

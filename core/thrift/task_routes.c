@@ -183,7 +183,7 @@ bool routes_agree_on_certificate(const struct api_route *a, const struct api_rou
 
 const char *route_text(const struct api_route *route, struct arena *a)
 {
-    return arena_strf(a, "%s%s", route->host.p, route->path.n > 1 ? route->path.p : "").p;
+    return arena_textf(a, "%s%s", route->host.p, route->path.n > 1 ? route->path.p : "");
 }
 
 /* ---------------- the stored form ---------------- */

@@ -57,7 +57,7 @@ static int64_t present_step(const struct sched *s)
 static const char *metric_name(struct sched *s, const struct job_traffic *j, enum metric m)
 {
     static const char *const prefixes[METRICS] = { "job_requests_", "job_request_errors_", "job_response_ms_" };
-    return arena_strf(&s->step.scratch, "%s%s", prefixes[m], j->by_text.key.p).p;
+    return arena_textf(&s->step.scratch, "%s%s", prefixes[m], j->by_text.key.p);
 }
 
 static void add_metrics(struct sched *s, struct job_traffic *j)

@@ -232,6 +232,6 @@ void cmd_abort_volume_transfer(struct command *c)
         return;
     }
     if (command_is_dry(c, "abort the %s.", transfer_noun(t))) return;
-    transfer_abort(c->s, t->id, arena_strf(c->a, "it was aborted by %.*s", STR_ARG(command_user(c))).p);
-    command_note(c, arena_strf(c->a, "Aborted the %s.", transfer_noun(t)).p);
+    transfer_abort(c->s, t->id, arena_textf(c->a, "it was aborted by %.*s", STR_ARG(command_user(c))));
+    command_note(c, arena_textf(c->a, "Aborted the %s.", transfer_noun(t)));
 }

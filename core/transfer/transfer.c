@@ -87,11 +87,10 @@ const char *transfer_size_obstacle(struct sched *s, const struct api_volume_tran
     const struct api_persistent_volume *source = store_volume(s->store, api->source_id);
     int64_t used_mb = source ? volume_used_bytes(s, source) / (1 << 20) : 0;
     if (used_mb <= size_mb) return NULL;
-    return arena_strf(&s->step.scratch,
-                      "its files took %lld MB when they were last measured, and the new volume has %lld MB; raise "
-                      "\"data.size\", or delete files",
-                      (long long)used_mb, (long long)size_mb)
-        .p;
+    return arena_textf(&s->step.scratch,
+                       "its files took %lld MB when they were last measured, and the new volume has %lld MB; raise "
+                       "\"data.size\", or delete files",
+                       (long long)used_mb, (long long)size_mb);
 }
 
 /* The volume that the instance gets, if that takes it to another host; else NULL. On the same host, or without a
@@ -147,7 +146,7 @@ static const char *find_obstacle_to_rehearsal(struct sched *s, struct transfer *
     if (!other.p) other = rehearsal_room_wanted_by(s, t);
     if (!other.p && !t->listed.op.claim.must_end) return NULL;
     t->has_given_way = true;
-    return arena_strf(&s->step.scratch, "it has given way to %s", other.p ? other.p : "a deployment").p;
+    return arena_textf(&s->step.scratch, "it has given way to %s", other.p ? other.p : "a deployment");
 }
 
 /* A transfer that cannot succeed fails as early as possible: before the stop, or else before the rest of the copy. */
@@ -162,7 +161,7 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
     for (enum transfer_side side = 0; side < TRANSFER_SIDES; side++)
         if (t->sides[side].state != SIDE_ABSENT && side_is_needed(t, side) &&
             s->mono_ms - t->sides[side].heard_ms > SILENCE_MS)
-            return arena_strf(a, "%s has been silent for %d seconds", side_name(api, side), SILENCE_MS / 1000).p;
+            return arena_textf(a, "%s has been silent for %d seconds", side_name(api, side), SILENCE_MS / 1000);
 
     const char *of_rehearsal = api->rehearsal ? find_obstacle_to_rehearsal(s, t) : NULL;
     if (of_rehearsal) return of_rehearsal;
@@ -190,7 +189,7 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
         return "an update has made the instance larger than its room on the new volume's agent";
 
     const char *misfit = copy_host_obstacle(s, target, next);
-    return misfit ? arena_strf(a, "the instance could not start on %.*s (%s)", STR_ARG(target->host), misfit).p : NULL;
+    return misfit ? arena_textf(a, "the instance could not start on %.*s (%s)", STR_ARG(target->host), misfit) : NULL;
 }
 
 /* ---------------- the steps ---------------- */
@@ -384,7 +383,7 @@ static bool stop_instance(struct sched *s, struct operation *op)
     /* A stop that the job's limits or its coordinator hold up lets the releases go first. */
     if (s->mono_ms - op->progress_ms > LET_GO_MS) lock_drop(s, &op->claim);
     return operation_wait(op, "%s",
-                          gate_why(r) ? arena_strf(a, "the instance %s", gate_why(r)).p : "it waits for its turn");
+                          gate_why(r) ? arena_textf(a, "the instance %s", gate_why(r)) : "it waits for its turn");
 }
 
 /* Where there is room for both, the instance runs until the dump has been loaded, so a failure costs no outage. */

@@ -9,7 +9,6 @@
 
 struct command;
 struct sched;
-struct task;
 
 extern const struct sched_feature transfer_feature;
 

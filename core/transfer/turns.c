@@ -62,8 +62,8 @@ struct str transfer_lock_forecast(struct sched *s, const struct transfer_order *
 static const char *remedy_of(const struct api_volume_transfer *api, struct arena *a)
 {
     if (api->rehearsal) return NULL;
-    if (api->shared) return arena_strf(a, "volume abort --shared %s", job_key_text(api->job, a).p).p;
-    return arena_strf(a, "volume abort %s/%d", job_key_text(api->job, a).p, api->instance).p;
+    if (api->shared) return arena_textf(a, "volume abort --shared %s", job_key_text(api->job, a).p);
+    return arena_textf(a, "volume abort %s/%d", job_key_text(api->job, a).p, api->instance);
 }
 
 void transfer_claim_lock(struct sched *s, struct transfer *t, const struct transfer_order *order)
@@ -78,7 +78,7 @@ void transfer_claim_lock(struct sched *s, struct transfer *t, const struct trans
         .rank = rank_of(order),
         .scope = scope_of(api),
         .key = api->job,
-        .noun = api->dump ? "the dump" : arena_strf(&op->arena, "the %s", transfer_noun(api)).p,
+        .noun = api->dump ? "the dump" : arena_textf(&op->arena, "the %s", transfer_noun(api)),
         .remedy = remedy_of(api, &op->arena),
         .since_ms = order->queued_ms ? order->queued_ms : s->wall_ms,
     };

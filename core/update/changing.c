@@ -112,7 +112,7 @@ static void set_gate(struct instance *i, enum gate_verdict v)
 static const char *sla_stat_name(struct sched *s, const char *what, const struct api_job_key *key)
 {
     struct str job = job_key_text(key, &s->step.scratch);
-    return arena_strf(&s->step.scratch, "updates_sla_kill_%s_%.*s", what, STR_ARG(job)).p;
+    return arena_textf(&s->step.scratch, "updates_sla_kill_%s_%.*s", what, STR_ARG(job));
 }
 
 static void count_sla(struct sched *s, const struct instance *i, const char *what)

@@ -169,8 +169,7 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
     const struct instance *canary = u->working || !u->canaries ? NULL : unavailable_canary(s, u);
     if (canary)
         return arena_strf(a, "Canary instance %d %s.", canary->id, task_why_unavailable(s, instance_task(s, canary)));
-    if (!u->working && u->n_deferred_for_room)
-        return arena_str(a, (struct str){ (const char *)u->room_obstacle.data, (uint32_t)u->room_obstacle.len });
+    if (!u->working && u->n_deferred_for_room) return arena_str(a, buf_view(&u->room_obstacle));
     if (!u->working && u->deferred)
         return arena_strf(a, "Instance %d needs more quota than the role has left.", u->deferred->id);
     if (sched_timer_is_set(&u->extras.retire)) return STR("The extra instances are shutting down.");
@@ -198,7 +197,7 @@ static const char *how_it_failed(const struct sched *s, const struct updater *u,
 {
     const struct task *t = store_job_instance(updater_job(s, u), id);
     if (t && task_stays_unhealthy(s, t)) return "keeps failing its health check";
-    if (t && error_rate_rejects(s, t)) return arena_strf(a, "is running, but %s", error_rate_explain(s, t, a).p).p;
+    if (t && error_rate_rejects(s, t)) return arena_textf(a, "is running, but %s", error_rate_explain(s, t, a).p);
 
     const struct task *failed = t ? instance_last_failure(s->store, t) : NULL;
     if (failed && launch_failed_to_fetch(failed)) return "could not download its files";

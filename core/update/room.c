@@ -93,7 +93,7 @@ static bool lacks_room(struct sched *s, const struct instance *i)
     const struct room_wait *queued = instance_room(i);
     if (queued && queued->status > ROOM_MISSING) return false;
     if (queued && queued->status == ROOM_MISSING) {
-        note_obstacle(i, (struct str){ (const char *)queued->misfit.data, (uint32_t)queued->misfit.len });
+        note_obstacle(i, buf_view(&queued->misfit));
         return true;
     }
 

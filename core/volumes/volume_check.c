@@ -12,11 +12,6 @@
 
 enum { RESULT_TIMEOUT_MS = 30000, FIRST_RETRY_MS = 3000, LONGEST_RETRY_MS = 60000 };
 
-static struct str text_of(const struct buf *b)
-{
-    return (struct str){ (const char *)b->data, (uint32_t)b->len };
-}
-
 void volume_check_release(struct volume_check *check)
 {
     buf_release(&check->script);
@@ -35,7 +30,7 @@ static const struct volume_check *check_for(struct sched *s, struct str id, cons
 {
     const struct volume_check *check = volume_check_of(s, id);
     if (!check || check->state == CHECK_NONE) return NULL;
-    if (!str_eq(text_of(&check->script), script_for(s, id, config, &s->step.scratch))) return NULL;
+    if (!str_eq(buf_view(&check->script), script_for(s, id, config, &s->step.scratch))) return NULL;
     return check;
 }
 
@@ -54,7 +49,7 @@ struct str volume_check_obstacle(struct sched *s, const struct api_persistent_vo
     if (!check || check->state == CHECK_PASSED || s->mono_ms >= check->retry_ms) return (struct str){ 0 };
 
     /* A failure stays visible while it is retried. */
-    struct str why = check->failure.len ? text_of(&check->failure) : STR("its directories are being checked");
+    struct str why = check->failure.len ? buf_view(&check->failure) : STR("its directories are being checked");
     return arena_strf(&s->step.scratch, "Waiting for its volume on %.*s: %.*s", STR_ARG(v->host), STR_ARG(why));
 }
 

@@ -39,7 +39,7 @@ int64_t volume_used_percent(const struct sched *s, const struct api_persistent_v
 bool volume_lacks_files(const struct sched *s, const struct api_persistent_volume *v, struct str directory)
 {
     const struct measured_volume *m = find_measured(s, v->id);
-    return m && (str_list_has(str_c(m->empty), ' ', STR("/")) || str_list_has(str_c(m->empty), ' ', directory));
+    return m && (str_is_one_of(STR("/"), m->empty) || str_is_one_of(directory, m->empty));
 }
 
 bool volume_keeps_image_files(const struct sched *s, const struct api_persistent_volume *v)
@@ -54,16 +54,16 @@ static struct measured_volume *new_measured(struct sched *s, const struct api_pe
     struct str name = arena_strf(a, "%.*s/%s/%d", STR_ARG(v->id), job_key_text(v->job, a).p, v->instance);
     struct measured_volume *m = xcalloc(1, sizeof(*m) + name.n + 1);
     memcpy(m->name, name.p, name.n);
-    m->used_bytes = stats_int_untracked(s->stats, arena_strf(a, METRIC_USED, m->name).p);
-    m->size_mb = stats_int_untracked(s->stats, arena_strf(a, METRIC_SIZE, m->name).p);
+    m->used_bytes = stats_int_untracked(s->stats, arena_textf(a, METRIC_USED, m->name));
+    m->size_mb = stats_int_untracked(s->stats, arena_textf(a, METRIC_SIZE, m->name));
     stat_set(m->size_mb, v->size_mb);
     return m;
 }
 
 static void forget_measured(struct sched *s, struct measured_volume *m)
 {
-    stats_remove(s->stats, arena_strf(&s->step.scratch, METRIC_USED, m->name).p);
-    stats_remove(s->stats, arena_strf(&s->step.scratch, METRIC_SIZE, m->name).p);
+    stats_remove(s->stats, arena_textf(&s->step.scratch, METRIC_USED, m->name));
+    stats_remove(s->stats, arena_textf(&s->step.scratch, METRIC_SIZE, m->name));
     map_delete(&s->volumes->measured, m);
 }
 

@@ -64,8 +64,7 @@ int backup_encode(const struct image *image, int64_t rank, backup_put put, void 
     struct writer w = { .put = put, .arg = arg };
     /* Fields are written in ascending order, so the tasks come in the middle of the others. */
     struct api_snapshot before = { 0 }, after = image->rest;
-    before.has_timestamp = true;
-    before.timestamp = after.timestamp;
+    THRIFT_SET(&before, timestamp, after.timestamp);
     before.has_host_attributes = true;
     before.n_host_attributes = after.n_host_attributes;
     before.host_attributes = after.host_attributes;

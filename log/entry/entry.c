@@ -181,7 +181,7 @@ static int finish_frame(struct entry_reader *r, struct str *ret, struct buf *why
     md5(r->frame.data, r->frame.len, sum);
     if (memcmp(sum, r->md5, sizeof(sum)) != 0) return entry_corrupt(why, "a framed entry has a wrong checksum");
     r->wanted = r->chunks = 0;
-    *ret = (struct str){ (const char *)r->frame.data, (uint32_t)r->frame.len };
+    *ret = buf_view(&r->frame);
     return 0;
 }
 

@@ -58,7 +58,7 @@ static const char *cluster_kind(const struct review *r)
 
 static void refuse(struct review *r)
 {
-    add_line(r, arena_strf(r->arena, "the %s will not start the tasks", cluster_kind(r)).p);
+    add_line(r, arena_textf(r->arena, "the %s will not start the tasks", cluster_kind(r)));
 }
 
 /* ---------------- accounts and containers ---------------- */
@@ -103,7 +103,7 @@ static void review_user_of_mount(struct review *r, const char *path, const struc
 
     buf_addf(&r->why, "It keeps the image's user only with public files that are mounted read-only, and '%s' is none",
              path);
-    add_line(r, arena_strf(r->arena, "the %s will run the container as the role", cluster_kind(r)).p);
+    add_line(r, arena_textf(r->arena, "the %s will run the container as the role", cluster_kind(r)));
 }
 
 static void review_volumes(struct review *r, const struct api_volume *volumes, uint32_t n, bool is_confined)
@@ -268,7 +268,7 @@ static void review_port(struct review *r, const struct api_port_details *port)
     else if (has_several && listens_everywhere(r))
         buf_addf(&r->why, "Its agents share one machine, so each instance must listen on port %d only at $AURORA_HOST",
                  port->host);
-    if (r->why.len) add_line(r, arena_strf(r->arena, "tasks may fail to listen on the %s", cluster_kind(r)).p);
+    if (r->why.len) add_line(r, arena_textf(r->arena, "tasks may fail to listen on the %s", cluster_kind(r)));
 }
 
 /* ---------------- requests ---------------- */

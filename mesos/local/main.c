@@ -132,7 +132,7 @@ static int serve(struct program *p, const struct options *o)
         int fd = open(o->credentials, O_RDONLY | O_CLOEXEC);
         err = files_read(fd, 0, CREDENTIALS_BYTES, &credentials, &(uint64_t){ 0 });
         if (err) buf_addf(&err_text, "cannot read %s", o->credentials);
-        text = (struct str){ buf_cstr(&credentials), (uint32_t)credentials.len };
+        text = buf_str(&credentials);
     }
     if (!err && guard_start(&p->guard)) {
         buf_adds(&err_text, "cannot start the guard of tasks");

@@ -10,11 +10,6 @@ enum { DNS_QUESTION_BYTES = 259, DNS_FRAME_BYTES = 2 };
 enum dns_transport { DNS_UDP, DNS_TCP };
 enum dns_empty { DNS_NO_RECORDS, DNS_USE_TCP, DNS_FAILURE };
 
-static inline struct str dns_message_in(const struct buf *b)
-{
-    return (struct str){ (const char *)b->data, (uint32_t)b->len };
-}
-
 /* Appends a query for the IPv4 addresses of a name. False if DNS cannot spell the name. */
 bool dns_write_query(struct buf *out, uint16_t id, struct str name);
 /* Whether the message asks about the domain, or about a name below it. */

@@ -88,7 +88,7 @@ bool last_answers_write(const struct last_answers *all, const struct dns_query *
     struct str key = key_of(query->message, space);
     const struct answer *a = (struct answer *)map_find(&all->by_question, key);
     if (a) {
-        dns_write_again(out, query->message, dns_message_in(&a->response), query->transport);
+        dns_write_again(out, query->message, buf_view(&a->response), query->transport);
         return true;
     }
 
@@ -112,6 +112,6 @@ bool last_answers_take_oldest(struct last_answers *all, uint64_t now_ms, uint64_
     if (!oldest || now_ms - oldest->checked_ms < age_ms) return false;
 
     oldest->checked_ms = now_ms;
-    *ret = (struct dns_query){ dns_message_in(&oldest->query), oldest->transport, .is_refresh = true };
+    *ret = (struct dns_query){ buf_view(&oldest->query), oldest->transport, .is_refresh = true };
     return true;
 }

@@ -49,7 +49,7 @@ static void respond(struct lookup *l, struct str response)
     struct buf out = { 0 };
     buf_add_str(&out, response);
     if (l->all->serves_containers) dns_visit_addresses(out.data, out.len, replace_for_containers, &l->all->addresses);
-    cb(dns_message_in(&out), l->arg);
+    cb(buf_view(&out), l->arg);
     buf_release(&out);
 }
 
@@ -58,7 +58,7 @@ static void respond_if_known(struct lookup *l)
     struct buf out = { 0 };
     if (job_addresses_write(&l->all->addresses, l->query.message, &out) ||
         last_answers_write(&l->all->answers, &l->query, &out))
-        respond(l, dns_message_in(&out));
+        respond(l, buf_view(&out));
     buf_release(&out);
 }
 
@@ -95,7 +95,7 @@ static void end_lookup(struct lookup *l)
 
     struct buf out = { 0 };
     dns_write_empty(&out, l->query.message, DNS_FAILURE);
-    respond(l, dns_message_in(&out));
+    respond(l, buf_view(&out));
     buf_release(&out);
 }
 
@@ -146,7 +146,7 @@ static bool receive_response(struct lookup *l, struct attempt *a)
     if (n <= 0) return n < 0 && errno == EAGAIN;
     buf_commit(&a->received, (size_t)n);
 
-    struct str response = l->query.transport == DNS_TCP ? dns_first_framed(&a->received) : dns_message_in(&a->received);
+    struct str response = l->query.transport == DNS_TCP ? dns_first_framed(&a->received) : buf_view(&a->received);
     if (!response.p) return true;
     if (!dns_responds_to(response, l->query.message) || !dns_is_conclusive(response)) return false;
 

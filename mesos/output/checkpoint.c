@@ -112,7 +112,7 @@ static void add_task(struct checkpoint *c, const Mesos__Checkpoint__Task *task, 
 static enum checkpoint_result read_records(struct checkpoint *c, const char *executor, struct arena *scratch)
 {
     const Mesos__ExecutorInfo *info =
-        first_record(arena_strf(scratch, "%s/executor.info", executor).p, &mesos__executor_info__descriptor, scratch);
+        first_record(arena_textf(scratch, "%s/executor.info", executor), &mesos__executor_info__descriptor, scratch);
     if (!info) return CHECKPOINT_INCOMPLETE;
     c->disk_bytes = sandbox_disk(info->resources, info->n_resources);
     note_volume(c, info->resources, info->n_resources);
@@ -144,13 +144,13 @@ enum checkpoint_result checkpoint_read(const char *work_dir, const char *executo
 {
     *ret = (struct checkpoint){ 0 };
     struct arena *a = &ret->arena, scratch = { 0 };
-    const char *container = path_link_name(AT_FDCWD, arena_strf(a, "%s/runs/latest", executor).p, a);
+    const char *container = path_link_name(AT_FDCWD, arena_textf(a, "%s/runs/latest", executor), a);
     if (!container) return CHECKPOINT_INCOMPLETE;
 
     ret->container = container;
-    ret->run = arena_strf(a, "%s/runs/%s", executor, container).p;
-    ret->sandbox = arena_strf(a, "%s/slaves/%s/runs/%s", work_dir, from_agent_id(work_dir, executor), container).p;
-    ret->layer = arena_strf(a, "%s/provisioner/containers/%s/backends/overlay/scratch", work_dir, container).p;
+    ret->run = arena_textf(a, "%s/runs/%s", executor, container);
+    ret->sandbox = arena_textf(a, "%s/slaves/%s/runs/%s", work_dir, from_agent_id(work_dir, executor), container);
+    ret->layer = arena_textf(a, "%s/provisioner/containers/%s/backends/overlay/scratch", work_dir, container);
     enum checkpoint_result result = read_records(ret, executor, &scratch);
     arena_release(&scratch);
     return result;
@@ -169,10 +169,10 @@ bool checkpoint_has_terminated(const char *work_dir, const char *executor)
     if (access(executor, F_OK) != 0) return errno == ENOENT;
 
     struct arena a = { 0 };
-    bool has_sentinel = access(arena_strf(&a, "%s/runs/latest/" CHECKPOINT_SENTINEL, executor).p, F_OK) == 0;
+    bool has_sentinel = access(arena_textf(&a, "%s/runs/latest/" CHECKPOINT_SENTINEL, executor), F_OK) == 0;
 
     /* An agent that has taken a new id writes no sentinel for the executors of the old one. */
-    const char *agent = path_link_name(AT_FDCWD, arena_strf(&a, "%s/meta/slaves/latest", work_dir).p, &a);
+    const char *agent = path_link_name(AT_FDCWD, arena_textf(&a, "%s/meta/slaves/latest", work_dir), &a);
     struct str rest = str_c(from_agent_id(work_dir, executor));
     bool is_abandoned = agent && !str_eq(str_cut(&rest, '/'), str_c(agent));
     arena_release(&a);
@@ -182,7 +182,7 @@ bool checkpoint_has_terminated(const char *work_dir, const char *executor)
 bool checkpoint_was_killed_for_disk(const struct checkpoint *c)
 {
     struct arena a = { 0 };
-    FILE *f = fopen(arena_strf(&a, "%s/tasks/%s/task.updates", c->run, c->main_task).p, "re");
+    FILE *f = fopen(arena_textf(&a, "%s/tasks/%s/task.updates", c->run, c->main_task), "re");
     bool was_killed = false;
     while (f && !was_killed) {
         arena_release(&a);
@@ -212,7 +212,7 @@ static void blank_field(int fd, long from, long to, ProtobufCBinaryData data, st
 void checkpoint_blank_containers(const struct checkpoint *c)
 {
     struct arena a = { 0 };
-    FILE *f = fopen(arena_strf(&a, "%s/tasks/%s/task.updates", c->run, c->main_task).p, "r+e");
+    FILE *f = fopen(arena_textf(&a, "%s/tasks/%s/task.updates", c->run, c->main_task), "r+e");
     for (long from = 0; f; from = ftell(f)) {
         arena_release(&a);
         const Mesos__Checkpoint__UpdateRecord *r = next_record(f, &mesos__checkpoint__update_record__descriptor, &a);

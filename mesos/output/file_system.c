@@ -39,7 +39,7 @@ static bool prevent_reserves(const char *work_dir, uint32_t block_bytes)
     /* Create the first level, so that the agent's first task is in time too. */
     struct arena a = { 0 };
     struct stat st;
-    const char *first = arena_strf(&a, "%s/slaves", work_dir).p;
+    const char *first = arena_textf(&a, "%s/slaves", work_dir);
     if (stat(work_dir, &st) == 0 && mkdir(first, 0755) == 0) (void)!lchown(first, st.st_uid, st.st_gid);
     arena_release(&a);
 

@@ -111,7 +111,7 @@ static void add_task(struct surveyor *s, struct growing_task *t, const char *wor
     for (const struct task_process *p = first; p < end; p++) {
         if (!str_eq(str_c(p->container), str_c(container))) continue;
         struct arena *a = &s->survey->arena;
-        const char *mounts = path_link_name(AT_FDCWD, arena_strf(a, "/proc/%d/ns/mnt", (int)p->pid).p, a);
+        const char *mounts = path_link_name(AT_FDCWD, arena_textf(a, "/proc/%d/ns/mnt", (int)p->pid), a);
         if (!str_eq(str_c(mounts), str_c(last_mounts))) add_mounts(s, t, p);
         last_mounts = mounts;
     }

@@ -35,9 +35,9 @@ const char *output_link_path(const char *links_dir, const struct checkpoint *c, 
         if (!part.n) return NULL;
 
         /* ".." would lead elsewhere, and patterns skip the other names with a leading dot. No job key has a "%". */
-        directory = arena_strf(a, "%s/%s%.*s", directory, part.p[0] == '.' ? "%" : "", STR_ARG(part)).p;
+        directory = arena_textf(a, "%s/%s%.*s", directory, part.p[0] == '.' ? "%" : "", STR_ARG(part));
     }
-    return arena_strf(a, "%s/%.*s/%s.%s", directory, STR_ARG(instance), task, name).p;
+    return arena_textf(a, "%s/%.*s/%s.%s", directory, STR_ARG(instance), task, name);
 }
 
 static bool link_descriptor(const char *path, int fd)

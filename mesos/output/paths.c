@@ -112,11 +112,11 @@ struct descriptor_path path_of_descriptor(int fd)
 glob_t path_glob_volumes(const char *work_dir, const char *id_pattern)
 {
     struct arena a = { 0 };
-    glob_t found = path_glob(work_dir, arena_strf(&a, "volumes/roles/*/%s", id_pattern).p);
+    glob_t found = path_glob(work_dir, arena_textf(&a, "volumes/roles/*/%s", id_pattern));
     if (!found.gl_pathc) {
         /* mesos-local has a directory for each of its agents. */
         globfree(&found);
-        found = path_glob(work_dir, arena_strf(&a, "volumes/[0-9]*/roles/*/%s", id_pattern).p);
+        found = path_glob(work_dir, arena_textf(&a, "volumes/[0-9]*/roles/*/%s", id_pattern));
     }
     arena_release(&a);
     return found;

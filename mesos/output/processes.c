@@ -66,8 +66,8 @@ static bool is_anonymous_volume(struct str root)
 static void add_writable(pid_t pid, const struct mount *m, struct buf *out, struct arena *a)
 {
     if (!str_has_prefix(m->options, "rw")) return;
-    struct writable w = { .key = arena_strf(a, "%s%s", m->device.p, m->root.p).p,
-                          .path = arena_strf(a, "/proc/%d/root%s", (int)pid, m->target.p).p };
+    struct writable w = { .key = arena_textf(a, "%s%s", m->device.p, m->root.p),
+                          .path = arena_textf(a, "/proc/%d/root%s", (int)pid, m->target.p) };
 
     if (fnmatch("*/" STORAGE_ROOT "/*/*/*", m->root.p, 0) == 0) {
         /* A VOLUME within the directory is counted with that. */
@@ -81,7 +81,7 @@ static void add_writable(pid_t pid, const struct mount *m, struct buf *out, stru
 
         (void)str_cut(&upper, '=');
         w.key = w.path = unescape(upper, a).p;
-        w.engine_directory = realpath(arena_strf(a, "%s/../..", w.path).p, arena_alloc_unset(a, PATH_MAX));
+        w.engine_directory = realpath(arena_textf(a, "%s/../..", w.path), arena_alloc_unset(a, PATH_MAX));
     } else if (!is_anonymous_volume(m->root)) {
         return;
     }
@@ -157,7 +157,7 @@ static int64_t read_field(pid_t pid, const char *file, const char *name)
 static bool has_own_mounts(pid_t pid, struct arena *a)
 {
     const char *ours = path_link_name(AT_FDCWD, "/proc/self/ns/mnt", a);
-    const char *theirs = path_link_name(AT_FDCWD, arena_strf(a, "/proc/%d/ns/mnt", (int)pid).p, a);
+    const char *theirs = path_link_name(AT_FDCWD, arena_textf(a, "/proc/%d/ns/mnt", (int)pid), a);
     return ours && theirs && strcmp(ours, theirs) != 0;
 }
 

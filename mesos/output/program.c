@@ -128,12 +128,12 @@ static bool prepare_directory(const char **path, mode_t mode, char real[PATH_MAX
 /* Two trimmers could overwrite each other's marks, so the second one waits. */
 static bool lock_status(struct program *p, struct arena *a)
 {
-    const char *path = arena_strf(a, "%s/" OUTPUT_STATUS_FILE, p->work_dir).p;
+    const char *path = arena_textf(a, "%s/" OUTPUT_STATUS_FILE, p->work_dir);
     p->status_fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
     if (p->status_fd < 0) return fail("open", path);
 
     /* Any reader could lock the status file itself. The descriptor stays open. */
-    path = arena_strf(a, "%s/aurora-output.lock", p->work_dir).p;
+    path = arena_textf(a, "%s/aurora-output.lock", p->work_dir);
     int lock = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (lock < 0) return fail("open", path);
     if (flock(lock, LOCK_EX | LOCK_NB) == 0) return true;
@@ -154,7 +154,7 @@ static void probe(struct program *p, struct arena *a)
     }
     if (!p->settings.links_dir) return;
 
-    const char *link = arena_strf(a, "%s/.probe", p->links_dir).p;
+    const char *link = arena_textf(a, "%s/.probe", p->links_dir);
     if (!output_link_make(link, p->status_fd) && errno != EEXIST)
         logline(LOG_ERROR, "output-not-linked", "needs=\"--links_dir on the file system of --work_dir\" error=%s",
                 log_value(str_c(strerror(errno))).text);

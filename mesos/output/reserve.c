@@ -50,8 +50,8 @@ static bool kill_task(const struct checkpoint *c, bool *ret_has_image)
 static void remove_container(const struct output_settings *s, const struct checkpoint *c)
 {
     struct arena a = { 0 };
-    const char *host = arena_strf(&a, "unix://%s", s->docker_socket).p;
-    const char *words[] = { s->docker, "-H", host, "rm", "-f", "-v", arena_strf(&a, "mesos-%s", c->container).p, NULL };
+    const char *host = arena_textf(&a, "unix://%s", s->docker_socket);
+    const char *words[] = { s->docker, "-H", host, "rm", "-f", "-v", arena_textf(&a, "mesos-%s", c->container), NULL };
     pid_t pid;
     if (posix_spawn(&pid, s->docker, NULL, NULL, (char *const *)words, environ) == 0) (void)waitpid(pid, NULL, 0);
     arena_release(&a);

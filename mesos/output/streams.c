@@ -158,7 +158,7 @@ static bool is_output(int fd, const char *name, struct arena *a)
 /* `directory` is relative to the sandbox: empty, or with a final slash. Returns -1 if there is no such stream. */
 static int open_output(struct search *s, const char *directory, const char *name)
 {
-    int fd = path_open_beneath(s->sandbox, arena_strf(&s->arena, "%s%s", directory, name).p, O_PATH);
+    int fd = path_open_beneath(s->sandbox, arena_textf(&s->arena, "%s%s", directory, name), O_PATH);
     if (fd < 0 || is_output(fd, name, &s->arena)) return fd;
     close(fd);
     return -1;
@@ -174,21 +174,21 @@ static const char *directory_of_task(struct search *s, const char *task)
     const char *container = path_link_name(tasks, task, &s->arena);
     close(tasks);
     if (!container) return NULL;
-    return arena_strf(&s->arena, "containers/%s/", container).p;
+    return arena_textf(&s->arena, "containers/%s/", container);
 }
 
 static void set_place(struct search *s, struct stream *own, const char *directory, const char *task, const char *name)
 {
     struct str sidecar;
     (void)member_id_split(str_c(task), &sidecar);
-    own->path = xstrdup(arena_strf(&s->arena, "%s%s", directory, name).p);
+    own->path = xstrdup(arena_textf(&s->arena, "%s%s", directory, name));
     own->times_name = xstrdup(output_times_name(sidecar, str_c(name), &s->arena).p);
 }
 
 static bool find_own(struct search *s, const char *task, const char *name)
 {
     const char *link = output_link_path(s->links_dir, s->checkpoint, task, name, &s->arena);
-    const char *own_name = arena_strf(&s->arena, "%s.%s", task, name).p;
+    const char *own_name = arena_textf(&s->arena, "%s.%s", task, name);
 
     /* A link leads to a file that has passed is_output() before. */
     int fd = link ? open(link, O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;
@@ -219,7 +219,7 @@ static void find_in_place(struct search *s, const char *directory, struct str pa
 
     const char *first = arena_str(&s->arena, str_cut(&pattern, '/')).p;
     if (!strchr(first, '*')) {
-        find_in_place(s, arena_strf(&s->arena, "%s%s/", directory, first).p, pattern);
+        find_in_place(s, arena_textf(&s->arena, "%s%s/", directory, first), pattern);
         return;
     }
 
@@ -228,7 +228,7 @@ static void find_in_place(struct search *s, const char *directory, struct str pa
     for (const char *name = path_next_name(list); name && s->listed < MAX_LISTED_NAMES; name = path_next_name(list)) {
         s->listed++;
         if (fnmatch(first, name, FNM_EXTMATCH) == 0)
-            find_in_place(s, arena_strf(&s->arena, "%s%s/", directory, name).p, pattern);
+            find_in_place(s, arena_textf(&s->arena, "%s%s/", directory, name), pattern);
     }
     closedir(list);
 }
@@ -285,7 +285,7 @@ void streams_find_deleted(struct streams *s, const struct checkpoint *c)
     glob_t processes = path_glob("/proc", "[0-9]*");
     for (size_t i = 0; i < processes.gl_pathc; i++)
         for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
-            add_if_deleted(s, arena_strf(&a, "%s/fd/%d", processes.gl_pathv[i], fd).p, c->sandbox);
+            add_if_deleted(s, arena_textf(&a, "%s/fd/%d", processes.gl_pathv[i], fd), c->sandbox);
     globfree(&processes);
     arena_release(&a);
 }

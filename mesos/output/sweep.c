@@ -112,7 +112,7 @@ static void clean_tree(int parent, const char *path, int depth)
 static void clean_private_directory(const char *sandbox)
 {
     struct arena a = { 0 };
-    const char *path = arena_strf(&a, "%s.private", sandbox).p;
+    const char *path = arena_textf(&a, "%s.private", sandbox);
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     arena_release(&a);
     if (directory < 0) return;

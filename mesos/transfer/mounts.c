@@ -36,8 +36,8 @@ static bool matches_loader(const struct copy_options *o, struct copy_result *r, 
         if (!copied.p || str_eq(copied, source)) continue;
 
         /* The dump has replaced these files. */
-        const char *old = arena_strf(a, ".%.*s", STR_ARG(copied)).p;
-        if (cover_includes(o->cover, arena_strf(a, ".%.*s", STR_ARG(source)).p) && !cover_includes(o->cover, old))
+        const char *old = arena_textf(a, ".%.*s", STR_ARG(copied));
+        if (cover_includes(o->cover, arena_textf(a, ".%.*s", STR_ARG(source))) && !cover_includes(o->cover, old))
             continue;
         return copy_fail(r,
                          "the copy has the files of %s in the directory %s of its volume. Give that path the same "

@@ -57,7 +57,7 @@ static const char *find_source(struct arena *a)
     for (struct str roots = arena_strf(a, "%s.", disks); roots.n && !path;) {
         struct str root = arena_str(a, str_cut(&roots, ':'));
         if (!str_has_prefix(root, "/")) root = arena_strf(a, "%.*s/%s", STR_ARG(work_dir), root.p);
-        glob_t found = path_glob(root.p, arena_strf(a, "volumes/roles/*/%s", id).p);
+        glob_t found = path_glob(root.p, arena_textf(a, "volumes/roles/*/%s", id));
         if (found.gl_pathc == 1) path = arena_str(a, str_c(found.gl_pathv[0])).p;
         globfree(&found);
     }
@@ -67,9 +67,9 @@ static const char *find_source(struct arena *a)
 /* See begin_waiting in admin/packaging/mesos/image_volumes.sh. */
 static void take_in_waiting_files(const char *directory, struct arena *a)
 {
-    const char *room = arena_strf(a, "%s/../../../.aurora-waiting/%s", directory, getenv(TRANSFER_VOLUME)).p;
-    (void)rename(arena_strf(a, "%s/" IMAGE_VOLUMES_DIRECTORY, room).p,
-                 arena_strf(a, "%s/" IMAGE_VOLUMES_DIRECTORY, directory).p);
+    const char *room = arena_textf(a, "%s/../../../.aurora-waiting/%s", directory, getenv(TRANSFER_VOLUME));
+    (void)rename(arena_textf(a, "%s/" IMAGE_VOLUMES_DIRECTORY, room),
+                 arena_textf(a, "%s/" IMAGE_VOLUMES_DIRECTORY, directory));
 }
 
 static bool copy_files(struct copier *c, const char *directory, int fd)
@@ -129,8 +129,8 @@ static void prepare_requests(struct copier *c, const char *ticket)
     if (!c->curl || getentropy(random, sizeof(random)) != 0) abort();
     uuid_format(session, random[0], random[1]);
 
-    const char *headers[] = { arena_strf(&c->arena, RELAY_TICKET_HEADER ": %s", ticket).p,
-                              arena_strf(&c->arena, RELAY_SESSION_HEADER ": %s", session).p,
+    const char *headers[] = { arena_textf(&c->arena, RELAY_TICKET_HEADER ": %s", ticket),
+                              arena_textf(&c->arena, RELAY_SESSION_HEADER ": %s", session),
                               "Content-Type: application/octet-stream", "Expect:" };
     for (size_t i = 0; i < sizeof(headers) / sizeof(*headers); i++)
         c->headers = curl_slist_append(c->headers, headers[i]);

@@ -20,7 +20,7 @@ static void answer(const struct last_answers *all, const struct dns_query *query
 {
     struct buf out = { 0 };
     if (!last_answers_write(all, query, &out)) dns_write_empty(&out, query->message, DNS_FAILURE);
-    assert(dns_responds_to(dns_message_in(&out), query->message));
+    assert(dns_responds_to(buf_view(&out), query->message));
     buf_release(&out);
 }
 

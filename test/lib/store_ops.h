@@ -4,6 +4,11 @@
 
 #include "core/store/store.h"
 
+static inline struct task_list job_tasks(const struct store *s, struct api_job_key key, struct arena *a)
+{
+    return store_query(s, &(struct api_task_query){ .has_job_keys = true, .n_job_keys = 1, .job_keys = &key }, a);
+}
+
 /* Applies an Op that is given as JSON and returns the result of store_apply(). Fails the test if the JSON is invalid.
  */
 int try_json(struct store *s, const char *json);

@@ -59,7 +59,7 @@ static void finish(struct agents *a, int err)
 static void read_in_pool(uv_work_t *w)
 {
     struct agents *a = w->data;
-    a->err = agent_list_read((struct str){ (const char *)a->answer.data, (uint32_t)a->answer.len }, a->next);
+    a->err = agent_list_read(buf_view(&a->answer), a->next);
 }
 
 static void free_if_over(struct agents *a)

@@ -152,7 +152,7 @@ static void begin_own_range(struct str data, int64_t offset, int64_t size, struc
 {
     struct buf own = { 0 };
     own_output_filter(data, &own);
-    begin_range((struct str){ buf_cstr(&own), (uint32_t)own.len }, offset, offset + data.n, size, out);
+    begin_range(buf_str(&own), offset, offset + data.n, size, out);
     buf_release(&own);
 }
 
@@ -165,7 +165,7 @@ void sandbox_write_own_piece(struct str data, int64_t offset, int64_t size, stru
 
 void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out)
 {
-    begin_range((struct str){ buf_cstr(&tail->text), (uint32_t)tail->text.len }, tail->from, size, size, out);
+    begin_range(buf_str(&tail->text), tail->from, size, size, out);
     end_tail(tail->kept_from, out);
 }
 

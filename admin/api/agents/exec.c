@@ -119,7 +119,7 @@ static void report_exit(struct session *s)
     json_begin_object(&line);
     json_add_int_field(&line, kind, number);
     write_last_line(s, &line);
-    end_session(s, "ENDED", arena_strf(&s->arena, "%s %d", kind, number).p);
+    end_session(s, "ENDED", arena_textf(&s->arena, "%s %d", kind, number));
 }
 
 static void on_waited(struct http_call *c, int err)
@@ -213,7 +213,7 @@ static void on_input_written(struct http_call *c, int err)
     struct session *s = call_done(c);
     bool is_denied = !err && (c->status == 401 || c->status == 403);
     if ((err || is_denied) && !s->has_waited && !s->output_complete)
-        fail_session(s, 502, arena_strf(&s->arena, "Input was lost. %s", describe_failure(s, c, err)).p);
+        fail_session(s, 502, arena_textf(&s->arena, "Input was lost. %s", describe_failure(s, c, err)));
     if (err || c->status != 200) s->input_closed = true;
     if (s->next_input) forward_input(s);
 }
@@ -257,7 +257,7 @@ static void forward_input(struct session *s)
     s->input_closed = eof && !has_terminal;
     s->next_input = NULL;
     http_respond(r, 200, TYPE_JSON, NULL, 0, "{}", 2);
-    write_input(s, (struct str){ buf_cstr(&data), (uint32_t)data.len }, eof && !has_terminal);
+    write_input(s, buf_str(&data), eof && !has_terminal);
     buf_release(&data);
 }
 
@@ -474,7 +474,7 @@ static struct session *new_session(struct execs *e, const struct exec_query *q)
     int rv = uv_random(NULL, NULL, bits, sizeof(bits), 0, NULL);
     assert(rv == 0);
     uuid_format(s->id, bits[0], bits[1]);
-    s->name = arena_strf(&s->arena, EXEC_CONTAINER_PREFIX "%016llx", (unsigned long long)bits[2]).p;
+    s->name = arena_textf(&s->arena, EXEC_CONTAINER_PREFIX "%016llx", (unsigned long long)bits[2]);
     DL_APPEND(e->sessions, s);
     return s;
 }

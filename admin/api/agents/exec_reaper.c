@@ -97,7 +97,7 @@ void reaper_launch(struct session *s)
     assert(s->reaper.state == REAPER_NONE);
     s->reaper.state = REAPER_STARTING;
     s->reaper.launched_ms = uv_now(s->e->c.loop);
-    s->reaper.container = agent_nested_id(arena_strf(&s->arena, "%s-reaper", s->name).p, s->parent, &s->arena).p;
+    s->reaper.container = agent_nested_id(arena_textf(&s->arena, "%s-reaper", s->name), s->parent, &s->arena).p;
     agent_write_launch(&s->calls[CALL_REAPER].body, s->reaper.container, script_of_reaper(s->name, &s->arena),
                        s->q.unix_user, (struct window_size){ 0 });
     call_agent(s, CALL_REAPER, on_end, on_output);
@@ -134,7 +134,7 @@ static void on_order_sent(struct http_call *c, int err)
 
     /* It is unknown whether the command is suspended, so it might never continue. */
     const char *why = describe_failure(s, c, err);
-    fail_session(s, 502, arena_strf(&s->arena, "The flow of the output cannot be controlled. %s", why).p);
+    fail_session(s, 502, arena_textf(&s->arena, "The flow of the output cannot be controlled. %s", why));
 }
 
 static void send_order(struct session *s, bool suspends)
@@ -182,7 +182,7 @@ static void do_without_reaper(struct session *s)
     if (s->flow.burst_lags < UNSUSPENDED_LAGS) return;
     const char *why = "The output is read too slowly, the agent would buffer all of it, and the command cannot be "
                       "suspended.";
-    fail_session(s, 502, arena_strf(&s->arena, "%s %s", why, s->reaper.why_gone).p);
+    fail_session(s, 502, arena_textf(&s->arena, "%s %s", why, s->reaper.why_gone));
 }
 
 void reaper_control_flow(struct session *s, uint64_t now)

@@ -122,5 +122,5 @@ const char *describe_failure(struct session *s, const struct http_call *c, int e
         return "The agent's Mesos runs no commands in tasks with \"docker\" (\"" NO_DOCKER_SESSIONS "\"). " OTHER_WAYS;
 
     struct str message = str_trim(utf8_cut(c->ret_body, AGENT_MESSAGE_BYTES));
-    return arena_strf(&s->arena, "The agent responded with status %d: %.*s", c->status, STR_ARG(message)).p;
+    return arena_textf(&s->arena, "The agent responded with status %d: %.*s", c->status, STR_ARG(message));
 }

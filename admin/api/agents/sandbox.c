@@ -527,8 +527,7 @@ static void on_executor_log(struct reader *r, struct str body)
     struct buf log = { 0 };
     struct str container = { 0 }, name;
     int64_t offset;
-    if (sandbox_read_piece(body, &log, &offset))
-        container = sandbox_failed_member((struct str){ buf_cstr(&log), (uint32_t)log.len });
+    if (sandbox_read_piece(body, &log, &offset)) container = sandbox_failed_member(buf_str(&log));
 
     if (container.p) {
         (void)directory_of(r, &name);
@@ -575,8 +574,7 @@ static void on_times(struct reader *r, struct str body)
 {
     struct buf text = { 0 };
     int64_t offset;
-    if (sandbox_read_piece(body, &text, &offset))
-        period_take_notes(&r->period, (struct str){ buf_cstr(&text), (uint32_t)text.len });
+    if (sandbox_read_piece(body, &text, &offset)) period_take_notes(&r->period, buf_str(&text));
     buf_release(&text);
     r->q.times_path = (struct str){ 0 };
     ask(r);
@@ -605,9 +603,9 @@ static void on_success(struct reader *r, struct str body)
     else if (r->gap_question == GAP_SIZE)
         on_size_after_mark(r, offset);
     else if (r->gap_question == GAP_MARK)
-        on_mark(r, (struct str){ buf_cstr(&data), (uint32_t)data.len });
+        on_mark(r, buf_str(&data));
     else
-        on_piece(r, (struct str){ buf_cstr(&data), (uint32_t)data.len });
+        on_piece(r, buf_str(&data));
     buf_release(&data);
 }
 

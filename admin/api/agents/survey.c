@@ -309,7 +309,7 @@ static void read_report(struct agent_survey *s, struct output_status *report, co
 {
     struct buf volumes = { 0 };
     parse_report(report, response, &volumes);
-    if (volumes.len) s->c.on_volumes((struct str){ buf_cstr(&volumes), (uint32_t)volumes.len }, s->c.arg);
+    if (volumes.len) s->c.on_volumes(buf_str(&volumes), s->c.arg);
     buf_release(&volumes);
 }
 

@@ -25,7 +25,7 @@ static const char *no_such_sidecar(const struct launch_plan *plan, struct arena 
     struct str names = plan->processes[1].sidecar;
     for (uint32_t i = 2; i < plan->n_processes; i++)
         names = arena_strf(a, "%.*s, %.*s", STR_ARG(names), STR_ARG(plan->processes[i].sidecar));
-    return arena_strf(a, "There is no such sidecar. The task has: %.*s", STR_ARG(names)).p;
+    return arena_textf(a, "There is no such sidecar. The task has: %.*s", STR_ARG(names));
 }
 
 const char *task_place_find(const struct task *t, struct str sidecar, const struct executors *executors,

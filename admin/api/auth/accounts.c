@@ -82,7 +82,7 @@ static struct str next_value(struct str *rest, bool is_password, struct buf *b)
         }
     }
     *rest = (struct str){ rest->p + i, rest->n - i };
-    return str_trim((struct str){ buf_cstr(b), (uint32_t)b->len });
+    return str_trim(buf_str(b));
 }
 
 static void split_values(struct entry *e, struct str text, bool is_user, struct arena *a)
@@ -162,7 +162,7 @@ static int take_entry(struct reader *r, struct str line)
 /* The line that has been collected is complete. */
 static int end_line(struct reader *r)
 {
-    int err = r->line.len ? take_entry(r, (struct str){ buf_cstr(&r->line), (uint32_t)r->line.len }) : 0;
+    int err = r->line.len ? take_entry(r, buf_str(&r->line)) : 0;
     buf_reset(&r->line);
     return err;
 }
@@ -267,7 +267,7 @@ void accounts_free(struct accounts *a)
 
 struct str accounts_warnings(const struct accounts *a)
 {
-    return (struct str){ (const char *)a->warnings.data, (uint32_t)a->warnings.len };
+    return buf_view(&a->warnings);
 }
 
 uint32_t accounts_count(const struct accounts *a)

@@ -80,7 +80,7 @@ static int read_accounts(const struct auth *a, struct accounts **ret, struct buf
     } else {
         struct buf why = { 0 };
         const struct matcher *passwords = a->kerberos ? NULL : &a->matcher;
-        err = accounts_read((struct str){ buf_cstr(&text), (uint32_t)text.len }, passwords, ret, &why);
+        err = accounts_read(buf_str(&text), passwords, ret, &why);
         if (err) buf_addf(err_text, "%s:%s", a->path, buf_cstr(&why));
         buf_release(&why);
     }
@@ -96,7 +96,7 @@ static void use(struct auth *a, struct accounts *accounts)
     struct arena scratch = { 0 };
     for (struct str rest = accounts_warnings(accounts); rest.n;) {
         struct str warning = str_cut(&rest, '\n');
-        log_settings_warning(arena_strf(&scratch, "%s:%.*s", a->path, STR_ARG(warning)).p);
+        log_settings_warning(arena_textf(&scratch, "%s:%.*s", a->path, STR_ARG(warning)));
     }
     arena_release(&scratch);
     logline(LOG_INFO, "users-read", "file=%s users=%u", log_value(str_c(a->path)).text, accounts_count(accounts));

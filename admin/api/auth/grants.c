@@ -5,7 +5,6 @@
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
-#include <strings.h>
 
 struct permission permission_for(const char *domain, const char *action, struct api_job_key scope)
 {
@@ -32,7 +31,7 @@ void permission_write(struct buf *out, const struct permission *p)
 /* Permissions ignore case. */
 static bool is_word(struct str text, const char *word)
 {
-    return text.p && text.n == strlen(word) && strncasecmp(text.p, word, text.n) == 0;
+    return text.p && str_eq_nocase(text, str_c(word));
 }
 
 static bool is_action(const struct permission *p, const char *domain, const char *action)

@@ -70,7 +70,7 @@ static bool read_basic(struct str value, struct login *l)
 
 static struct str stored_of(const struct login *l)
 {
-    return (struct str){ (const char *)l->stored.data, (uint32_t)l->stored.len };
+    return buf_view(&l->stored);
 }
 
 /* For an unknown user another password is compared, so that nobody can find out who is known. */
@@ -123,12 +123,12 @@ static bool begin_negotiate(struct auth *a, struct str authorization, struct log
 static struct str read_token(struct str authorization, struct login *l)
 {
     struct str value = authorization, scheme = str_cut(&value, ' ');
-    if (scheme.n == 6 && strncasecmp(scheme.p, "Bearer", 6) == 0 && str_has_prefix(str_trim(value), TOKEN_PREFIX)) {
+    if (str_eq_nocase(scheme, STR("Bearer")) && str_has_prefix(str_trim(value), TOKEN_PREFIX)) {
         buf_add_str(&l->text, str_trim(value));
         return str_c(buf_cstr(&l->text));
     }
 
-    bool is_basic = scheme.n == 5 && strncasecmp(scheme.p, "Basic", 5) == 0 && read_basic(authorization, l);
+    bool is_basic = str_eq_nocase(scheme, STR("Basic")) && read_basic(authorization, l);
     if (is_basic && token_value_parse(str_trim(l->password), &(struct token_value){ 0 })) return str_trim(l->password);
     login_release(l);
     return (struct str){ 0 };

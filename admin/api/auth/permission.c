@@ -33,7 +33,7 @@ static bool part_allows(struct str part, struct str wanted)
     while (part.n) {
         struct str one = str_cut(&part, ',');
         if (str_eq(one, STR("*"))) return true;
-        if (wanted.p && one.n == wanted.n && strncasecmp(one.p, wanted.p, one.n) == 0) return true;
+        if (wanted.p && str_eq_nocase(one, wanted)) return true;
     }
     return false;
 }

@@ -6,8 +6,6 @@
 
 #include "admin/api/events/events.h"
 
-struct digest;
-
 /* States of tasks that mean the same to an observer. */
 enum task_family { FAMILY_RUNNING, FAMILY_STARTING, FAMILY_WAITING, FAMILY_STOPPING, TASK_FAMILIES };
 

@@ -4,11 +4,6 @@
 
 static const char *const kind_names[EVENT_KINDS] = { "task", "update", "host", "job" };
 
-static struct str text(const struct buf *b)
-{
-    return (struct str){ (const char *)b->data, (uint32_t)b->len };
-}
-
 static bool read_kinds(struct str list, unsigned *ret)
 {
     while (list.n) {
@@ -36,7 +31,7 @@ static bool read_job(struct event_filter *f, struct str parameter)
 const char *event_filter_read(struct str query, struct event_filter *ret)
 {
     struct buf kinds = { 0 };
-    bool ok = query_param(query, "kind", &kinds) != 0 || read_kinds(text(&kinds), &ret->kinds);
+    bool ok = query_param(query, "kind", &kinds) != 0 || read_kinds(buf_view(&kinds), &ret->kinds);
     buf_release(&kinds);
     if (!ok) return "kind must be task, update, host or job";
     (void)query_param(query, "role", &ret->role);
@@ -66,7 +61,7 @@ static bool begins(const struct event *e, const struct buf *key)
 
 static bool is_of_job(const struct event *e, const struct buf *job)
 {
-    return e->removed ? begins(e, job) : str_eq(e->subject, text(job));
+    return e->removed ? begins(e, job) : str_eq(e->subject, buf_view(job));
 }
 
 bool event_filter_matches(const struct event_filter *f, const struct event *e)

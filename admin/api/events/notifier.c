@@ -370,7 +370,7 @@ static void warn_of_patterns(const struct notifier *n, const struct notify_setti
     for (uint32_t i = 0; i < settings->n; i++) {
         struct api_notification_test found = check_patterns(n, &settings->receivers[i], NULL, &a);
         for (uint32_t k = 0; k < found.n_warnings; k++)
-            log_settings_warning(arena_strf(&a, "-notify_config, receiver %u: %s", i + 1, found.warnings[k].p).p);
+            log_settings_warning(arena_textf(&a, "-notify_config, receiver %u: %s", i + 1, found.warnings[k].p));
     }
     arena_release(&a);
 }

@@ -61,7 +61,7 @@ enum { N_METRICS = sizeof(metrics) / sizeof(metrics[0]) };
 static const struct metric *find_metric(struct str name)
 {
     for (int i = 0; i < N_METRICS; i++)
-        if (name.n == strlen(metrics[i].name) && strncasecmp(metrics[i].name, name.p, name.n) == 0) return &metrics[i];
+        if (str_eq_nocase(name, str_c(metrics[i].name))) return &metrics[i];
     return NULL;
 }
 

@@ -38,7 +38,7 @@ static void write_target(const struct task *t, const struct assigned_port *port,
     struct buf address = { 0 };
     bool is_ipv6 = t->slave_host.n && t->slave_host.p[0] != '[' && memchr(t->slave_host.p, ':', t->slave_host.n);
     buf_addf(&address, is_ipv6 ? "[%.*s]:%d" : "%.*s:%d", STR_ARG(t->slave_host), port->port);
-    json_write_string(out, (struct str){ buf_cstr(&address), (uint32_t)address.len }, JSON_PLAIN);
+    json_write_string(out, buf_str(&address), JSON_PLAIN);
     buf_release(&address);
     buf_addf(out, "],\"labels\":{\"__meta_aurora_instance\":\"%d\"", t->instance_id);
     write_label("role", job->role, out);

@@ -114,7 +114,7 @@ static void write_most(const struct most *m, const struct api_veto *vetoes, uint
     if (!host->len) return;
     add_usage(out, ",\"most\":", m->free);
     out->len--; /* continue the object */
-    add_string(out, ",\"host\":", (struct str){ (const char *)host->data, (uint32_t)host->len });
+    add_string(out, ",\"host\":", buf_view(host));
     buf_addc(out, '}');
 }
 

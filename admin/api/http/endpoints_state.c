@@ -211,7 +211,7 @@ static void begin_group(const struct pending_group *g, struct buf *out)
     buf_addf(out, "{\"penaltyMs\":%lld,\"name\":", (long long)g->penalty_ms);
     json_write_string(out, g->name, JSON_GSON);
     buf_adds(out, ",\"reason\":");
-    json_write_string(out, (struct str){ buf_cstr(&reason), (uint32_t)reason.len }, JSON_GSON);
+    json_write_string(out, buf_str(&reason), JSON_GSON);
     buf_adds(out, ",\"taskIds\":[");
     buf_release(&reason);
 }
@@ -311,7 +311,7 @@ static void write_config_key(const struct config *c, struct buf *out)
     const struct api_job_key *j = c->api->job;
     buf_addf(&key, "%.*s/%.*s/%.*s-%016llx", STR_ARG(j->role), STR_ARG(j->environment), STR_ARG(j->name),
              (unsigned long long)c->hash);
-    json_write_string(out, (struct str){ buf_cstr(&key), (uint32_t)key.len }, JSON_GSON);
+    json_write_string(out, buf_str(&key), JSON_GSON);
     buf_release(&key);
 }
 

@@ -20,7 +20,7 @@ static int write_dump(struct pool_page *p, struct buf *out)
     struct buf json = { 0 }, pretty = { 0 };
     if (tbinary_read(p->data.data + head, p->data.len - head, d, obj, &p->arena, NULL) == 0 &&
         json_write(&json, d, obj, JSON_GSON | JSON_UNION_KEY) == 0) {
-        json_layout(&pretty, (struct str){ buf_cstr(&json), (uint32_t)json.len }, LAYOUT_PRETTY, 0);
+        json_layout(&pretty, buf_str(&json), LAYOUT_PRETTY, 0);
         buf_adds(out, "<pre>");
         html_escape(buf_take(&pretty, &p->arena), out);
         buf_adds(out, "</pre>\n");

@@ -141,7 +141,7 @@ static int write_graph_error(const char *what, struct str which, struct buf *out
     buf_addf(&text, "%s %.*s", what, STR_ARG(which));
     json_begin_object(out);
     json_add_name(out, STR("error"));
-    json_write_string(out, (struct str){ buf_cstr(&text), (uint32_t)text.len }, JSON_GSON);
+    json_write_string(out, buf_str(&text), JSON_GSON);
     json_end_object(out);
     buf_release(&text);
     return 500; /* as in Aurora */
@@ -193,7 +193,7 @@ void page_graphdata(struct page *p)
     if (query_param(p->request->query, "metrics", &g->names) != 0) {
         serve_list(p, STATS_SERIES_NAMES);
     } else if (read_since(p, &g->graph.since_ms)) {
-        g->graph.metrics = (struct str){ buf_cstr(&g->names), (uint32_t)g->names.len };
+        g->graph.metrics = buf_str(&g->names);
         int err = stats_begin_graph(p->site->c.stats, &g->graph);
         if (!err) {
             g->page = (struct batch_page){

@@ -29,7 +29,7 @@ static bool is_forwarded_https(const struct http_request *r)
 {
     struct str list = http_request_header(r, "X-Forwarded-Proto");
     struct str first = list.n ? str_trim(str_cut(&list, ',')) : list;
-    return first.n == 5 && strncasecmp(first.p, "https", 5) == 0;
+    return str_eq_nocase(first, STR("https"));
 }
 
 bool redirect_needs_https(const struct http_request *r)

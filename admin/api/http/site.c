@@ -10,7 +10,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define UNREAD "Too many responses are waiting to be read.\n"
 
@@ -386,7 +385,7 @@ static bool decode_path(struct http_request *r, struct buf *out)
 static void on_let_in(struct http_request *r, struct str user, void *site)
 {
     struct buf path = { 0 };
-    if (decode_path(r, &path)) serve(site, r, (struct str){ buf_cstr(&path), (uint32_t)path.len }, user);
+    if (decode_path(r, &path)) serve(site, r, buf_str(&path), user);
     buf_release(&path);
 }
 
@@ -421,7 +420,7 @@ static struct str bare_name(struct str host)
 static bool is_same_name(struct str name, struct str listed)
 {
     listed = bare_name(listed);
-    return name.n && name.n == listed.n && strncasecmp(name.p, listed.p, name.n) == 0;
+    return name.n && str_eq_nocase(name, listed);
 }
 
 /* A web page can make its own name resolve to the scheduler's address (DNS rebinding). The browser then treats the
@@ -510,6 +509,6 @@ void site_on_request(struct http_request *r, void *site)
     logline(LOG_DEBUG, "http", "method=%s target=%s body=%u", log_value(r->method).text, log_value(shown).text,
             r->body.n);
     if (!reject_foreign_host(s, r) && !reject_plain_http(s, r) && decode_path(r, &decoded))
-        admit(s, r, (struct str){ buf_cstr(&decoded), (uint32_t)decoded.len });
+        admit(s, r, buf_str(&decoded));
     buf_release(&decoded);
 }

@@ -60,7 +60,7 @@ bool revision_is_misspelt(struct str query)
             found = url_decode(value, &decoded, true) != 0;
             continue;
         }
-        if (url_decode(name, &decoded, true) == 0) name = (struct str){ buf_cstr(&decoded), (uint32_t)decoded.len };
+        if (url_decode(name, &decoded, true) == 0) name = buf_str(&decoded);
         found = resembles_revision(name, value);
     }
     buf_release(&decoded);
@@ -74,7 +74,7 @@ enum dry_run dry_run_of_query(struct str query)
     while (query.n && result != DRY_RUN_MISSPELT) {
         struct str value = str_cut(&query, '&'), name = str_cut(&value, '=');
         buf_reset(&decoded);
-        if (url_decode(name, &decoded, true) == 0) name = (struct str){ buf_cstr(&decoded), (uint32_t)decoded.len };
+        if (url_decode(name, &decoded, true) == 0) name = buf_str(&decoded);
 
         if (str_eq(name, STR("dryRun"))) {
             if (!str_eq(value, STR("false"))) result = DRY_RUN_ON;

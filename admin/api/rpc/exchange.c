@@ -16,7 +16,7 @@ bool accepts_gzip(struct str accept_encoding)
 {
     while (accept_encoding.n) {
         struct str parameters = str_cut(&accept_encoding, ','), name = str_trim(str_cut(&parameters, ';'));
-        if (name.n == 4 && strncasecmp(name.p, "gzip", 4) == 0)
+        if (str_eq_nocase(name, STR("gzip")))
             return !str_contains(parameters, "q=0") || str_contains(parameters, "q=0.");
     }
     return false;

@@ -4,7 +4,7 @@
 
 static bool is_optional(const struct method *m, const char *argument)
 {
-    return str_list_has(str_c(m->optional), ' ', str_c(argument)) || strcmp(argument, "message") == 0;
+    return str_is_one_of(str_c(argument), m->optional) || strcmp(argument, "message") == 0;
 }
 
 static bool is_key(const struct tdesc *d)

@@ -15,11 +15,6 @@
 
 /* ---------------- requests ---------------- */
 
-static bool same_word(struct str s, const char *word)
-{
-    return s.n == strlen(word) && strncasecmp(s.p, word, s.n) == 0;
-}
-
 /* The codec for a Content-Type. Returns false if there is none. Aurora also compares parameters: it refuses
  * `application/json; charset=utf-8`, but accepts the same parameter after vnd.apache.thrift.json. */
 static bool form_of(struct str content_type, enum rpc_form *ret)
@@ -30,12 +25,13 @@ static bool form_of(struct str content_type, enum rpc_form *ret)
     bool has_parameter = memchr(type.p, ';', type.n);
     struct str parameter = type;
     type = str_trim(str_cut(&parameter, ';'));
-    if (same_word(type, TYPE_TBINARY)) {
+    if (str_eq_nocase(type, STR(TYPE_TBINARY))) {
         *ret = RPC_TBINARY;
         return !has_parameter;
     }
-    if (same_word(type, TYPE_TJSON)) return !has_parameter || same_word(str_trim(parameter), "charset=utf-8");
-    return !has_parameter && (same_word(type, TYPE_JSON) || same_word(type, "application/x-thrift"));
+    if (str_eq_nocase(type, STR(TYPE_TJSON)))
+        return !has_parameter || str_eq_nocase(str_trim(parameter), STR("charset=utf-8"));
+    return !has_parameter && (str_eq_nocase(type, STR(TYPE_JSON)) || str_eq_nocase(type, STR("application/x-thrift")));
 }
 
 static const char *type_of(enum rpc_form form)
@@ -82,7 +78,7 @@ static int read_envelope(enum rpc_form form, struct str body, struct tmessage *m
 bool rpc_begin_thrift(struct str content_type, struct str accept, struct str body, struct rpc_request *q,
                       struct rpc_answer *a)
 {
-    q->form = same_word(str_trim(accept), TYPE_TBINARY) ? RPC_TBINARY : RPC_TJSON;
+    q->form = str_eq_nocase(str_trim(accept), STR(TYPE_TBINARY)) ? RPC_TBINARY : RPC_TJSON;
     if (content_type.p && !str_contains(content_type, "/"))
         return answer_text(a, 500, "Could not parse '%.*s'", content_type);
     if (!form_of(content_type, &q->sent_form)) {
@@ -191,8 +187,7 @@ static bool answer_error(enum rpc_form form, int status, const struct api_server
                          struct rpc_answer *a)
 {
     enum api_response_code code = form == RPC_BETA ? API_RESPONSE_CODE_ERROR : API_RESPONSE_CODE_INVALID_REQUEST;
-    rpc_write_error(form, status, code, form == RPC_BETA ? NULL : server,
-                    (struct str){ buf_cstr(message), (uint32_t)message->len }, a);
+    rpc_write_error(form, status, code, form == RPC_BETA ? NULL : server, buf_str(message), a);
     note_rejection(a, str_c(buf_cstr(message)));
     buf_release(message);
     return false;
@@ -356,8 +351,7 @@ static void write_unwritable(const struct rpc_request *q, const struct api_respo
     if (q->form == RPC_TBINARY || q->form == RPC_TJSON)
         answer_exception(q, buf_cstr(&text), RPC_INTERNAL_ERROR, a);
     else
-        rpc_write_error(q->form, 500, API_RESPONSE_CODE_ERROR, response->server_info,
-                        (struct str){ buf_cstr(&text), (uint32_t)text.len }, a);
+        rpc_write_error(q->form, 500, API_RESPONSE_CODE_ERROR, response->server_info, buf_str(&text), a);
     buf_release(&text);
 }
 

@@ -33,20 +33,20 @@ static bool is_key(struct str text, uint32_t wanted)
 static bool parse_application(const char *text, void *to, struct buf *why)
 {
     if (is_key(with_sample_values(str_c(text)), 3)) return parse_text(text, to, why);
-    return parse_error(why, "'%s' must be ROLE/ENV/NAME or CLUSTER/ROLE/ENV/NAME", text);
+    return buf_fail(why, "'%s' must be ROLE/ENV/NAME or CLUSTER/ROLE/ENV/NAME", text);
 }
 
 static bool parse_host(const char *text, void *to, struct buf *why)
 {
     const char *problem = host_option_parse(text, &(struct host_option){ 0 });
     if (!problem) return parse_texts(text, to, why);
-    return parse_error(why, "'%s': %s", text, problem);
+    return buf_fail(why, "'%s': %s", text, problem);
 }
 
 static bool parse_key(const char *text, void *to, struct buf *why)
 {
     if (is_key(with_sample_values(str_c(text)), 2)) return parse_text(text, to, why);
-    return parse_error(why, "'%s' must be ROLE/ENV or CLUSTER/ROLE/ENV", text);
+    return buf_fail(why, "'%s' must be ROLE/ENV or CLUSTER/ROLE/ENV", text);
 }
 
 static bool parse_size(const char *text, void *to, struct buf *why)
@@ -54,7 +54,7 @@ static bool parse_size(const char *text, void *to, struct buf *why)
     double bytes;
     if (quantity_size(str_c(text), QUANTITY_BYTES, QUANTITY_UNIT_REQUIRED, &bytes) && bytes >= QUANTITY_MB)
         return parse_text(text, to, why);
-    return parse_error(why, "'%s' must be a size of at least 1 MB, such as 20GB", text);
+    return buf_fail(why, "'%s' must be a size of at least 1 MB, such as 20GB", text);
 }
 
 static const struct option import_options[] = {

@@ -3,16 +3,10 @@
 #include "admin/client/compose/ports.h"
 
 #include <ctype.h>
-#include <strings.h>
 
 enum { MAX_NAMES = 64, MAX_HOST_BYTES = 253 };
 
 /* ---------------- the names that Docker resolves ---------------- */
-
-static bool is_same_host(struct str a, struct str b)
-{
-    return a.n == b.n && strncasecmp(a.p, b.p, a.n) == 0;
-}
 
 static void add_name(struct project *p, struct service *s, struct str name)
 {
@@ -55,7 +49,7 @@ void collect_names(struct project *p, struct service *s)
 /* The project's name comes from its directory, which may have had another name. So any prefix counts as one. */
 static bool ends_in_part(struct str text, struct str part)
 {
-    if (text.n < part.n + 2 || !is_same_host(text_after(text, text.n - part.n), part)) return false;
+    if (text.n < part.n + 2 || !str_eq_nocase(text_after(text, text.n - part.n), part)) return false;
     return strchr("-_", text.p[text.n - part.n - 1]) != NULL;
 }
 
@@ -63,10 +57,10 @@ static bool is_network(const struct project *p, struct str name)
 {
     if (ends_in_part(name, STR("default"))) return true;
     EACH_ITEM (network, item_find(p->root, STR("networks"))) {
-        if (is_same_host(name, network->name) || ends_in_part(name, network->name)) return true;
+        if (str_eq_nocase(name, network->name) || ends_in_part(name, network->name)) return true;
         const struct item *own = item_find(network, STR("name"));
         if (!own) own = item_find(item_find(network, STR("external")), STR("name"));
-        if (own && is_same_host(name, own->text)) return true;
+        if (own && str_eq_nocase(name, own->text)) return true;
     }
     return false;
 }
@@ -90,7 +84,7 @@ static bool is_container_of(const struct project *p, const struct service *s, st
 static bool is_short_name(const struct project *p, const struct service *s, struct str name)
 {
     EACH_ITEM (known, s->names)
-        if (is_same_host(known->name, name)) return true;
+        if (str_eq_nocase(known->name, name)) return true;
     return is_container_of(p, s, name);
 }
 
@@ -259,7 +253,7 @@ static void note_calls_of_left_out(struct project *p, const struct item *from, s
 /* Whether the name still leads to a job. If it is that of another service, only a link could change that. */
 static bool leads_to_job(const struct project *p, const struct service *user, const struct service *s, struct str name)
 {
-    if (is_same_host(name, s->job_name)) return true;
+    if (str_eq_nocase(name, s->job_name)) return true;
     for (const struct service *other = p->services; other; other = other->next)
         if (other != s && str_eq(other->from->name, name)) return !has_link_as(user, s, name);
     return false;
@@ -271,7 +265,7 @@ static void note_lost_names(struct project *p, struct service *s)
     p->current = s;
     EACH_ITEM (network, item_find(s->from, STR("networks"))) {
         EACH_ITEM (alias, item_find(network, STR("aliases"))) {
-            if (!alias->text.n || is_same_host(alias->text, s->job_name)) continue;
+            if (!alias->text.n || str_eq_nocase(alias->text, s->job_name)) continue;
             note_action(p, alias,
                         "the alias %s is dropped, since a job has one name; let whatever calls it, also by default, "
                         "call %s",
@@ -284,7 +278,7 @@ static void note_lost_names(struct project *p, struct service *s)
     if (!str_eq(s->host, s->from->name))
         note_add(p, s->from, "the job is called %s, so the name %s is dropped", s->job_name.p, s->from->name.p);
     EACH_ITEM (field, s->from)
-        if (is_listed(field->name, "container_name hostname") && !is_same_host(field->text, s->job_name))
+        if (is_listed(field->name, "container_name hostname") && !str_eq_nocase(field->text, s->job_name))
             note_add(p, field, "others can call the job only by its own name, and not by its %s", field->name.p);
 }
 

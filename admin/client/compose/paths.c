@@ -4,7 +4,6 @@
 
 #include <limits.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -64,8 +63,7 @@ struct str dockerfile_argument(const struct service *s, const char *instruction)
     if (path_read(textf("%s/%s", directory, name.p), MAX_DOCKERFILE_BYTES, &text)) return argument;
     while (text.n) {
         struct str line = str_trim(str_cut(&text, '\n')), word = str_cut(&line, ' ');
-        if (word.n == strlen(instruction) && strncasecmp(word.p, instruction, word.n) == 0)
-            argument = next_word(&line, " \t");
+        if (str_eq_nocase(word, str_c(instruction))) argument = next_word(&line, " \t");
     }
     return argument;
 }

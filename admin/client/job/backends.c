@@ -134,7 +134,7 @@ enum status backends_write(const char *path, const struct buf *text)
     char *resolved = realpath(path, NULL); /* a symbolic link stays one */
     const char *target = resolved ? resolved : path;
     struct arena a = { 0 };
-    struct file_draft draft = file_draft_create((char *)arena_strf(&a, "%s.XXXXXX", target).p);
+    struct file_draft draft = file_draft_create((char *)arena_textf(&a, "%s.XXXXXX", target));
     if (!draft.error && exists) copy_access(draft.fd, target, &old);
     file_draft_add(&draft, text->data, text->len);
     if (!draft.error && fchmod(draft.fd, exists ? old.st_mode & 0777 : 0644) != 0) draft.error = errno;

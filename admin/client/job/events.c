@@ -24,7 +24,7 @@ static bool parse_kinds(const char *text, void *to, struct buf *why)
     for (const char *p = text; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL) {
         struct str s = { p, (uint32_t)strcspn(p, ",") };
         if (is_listed(s, KINDS)) continue;
-        return parse_error(why, "unknown kind '%.*s': choose from " KINDS, STR_ARG(s));
+        return buf_fail(why, "unknown kind '%.*s': choose from " KINDS, STR_ARG(s));
     }
     return parse_text(text, to, why);
 }

@@ -19,7 +19,7 @@ static bool parse_instance(const char *text, void *to, struct buf *why)
     struct job_key *k = to;
     if (!parse_instances_key(text, to, why)) return false;
     if (k->n_instances == 1) return true;
-    return parse_error(why, "'%s' is not a single instance, such as devcluster/www-data/prod/hello/0", text);
+    return buf_fail(why, "'%s' is not a single instance, such as devcluster/www-data/prod/hello/0", text);
 }
 
 static const struct option options[] = {

@@ -167,8 +167,8 @@ static void add_instance_row(struct table_out *table, const struct api_instance_
     for (uint32_t k = 0; k < i->n_ports; k++)
         buf_addf(&ports, "%s%s:%d", k ? "," : "", i->ports_keys[k].p, i->ports[k]);
     const char *health = i->healthy ? "healthy" : "unhealthy";
-    table_row(table, arena_strf(a, "%d%s", i->instance_id, i->extra ? " (extra)" : "").p,
-              count_text(i->has_version, i->version), i->has_healthy ? health : "-", arena_strf(a, "%d", i->restarts).p,
+    table_row(table, arena_textf(a, "%d%s", i->instance_id, i->extra ? " (extra)" : ""),
+              count_text(i->has_version, i->version), i->has_healthy ? health : "-", arena_textf(a, "%d", i->restarts),
               ports.len ? buf_cstr(&ports) : "-", i->last_exit ? message_text(i->last_exit->message) : "-", NULL);
     buf_release(&ports);
 }

@@ -20,7 +20,7 @@ static bool parse_since(const char *text, void *to, struct buf *why)
 {
     struct time_span span;
     if (!time_read(text, time_now_ms(), TIME_AGO, &span, why)) return false;
-    if (span.first_ms > time_now_ms()) return parse_error(why, "must not be in the future");
+    if (span.first_ms > time_now_ms()) return buf_fail(why, "must not be in the future");
     THRIFT_SET((struct api_get_job_usage_history_args *)to, since_ms, span.first_ms);
     return true;
 }

@@ -62,7 +62,7 @@ static enum status judge_service(const struct rollout *r, struct arena *a, struc
 
     o->failed = o->status->outcome == API_SERVICE_OUTCOME_FAILS;
     o->message = o->status->summary.p;
-    if (o->failed) o->message = arena_strf(a, "%s %.*s", o->status->outcome_reason.p, STR_ARG(o->status->reason)).p;
+    if (o->failed) o->message = arena_textf(a, "%s %.*s", o->status->outcome_reason.p, STR_ARG(o->status->reason));
     if (o->failed && o->status->failing) o->exit = o->status->last_failure;
     return STATUS_OK;
 }
@@ -90,11 +90,10 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
 
     enum api_job_update_status state = d->update->summary->state->status;
     if (o->status->awaits_promotion && update_is_active(state)) {
-        o->message = arena_strf(a,
-                                "The canaries are running. Continue with 'aurora update promote %s', or undo with "
-                                "'aurora update rollback %s'.",
-                                r->key->text, r->key->text)
-                         .p;
+        o->message = arena_textf(a,
+                                 "The canaries are running. Continue with 'aurora update promote %s', or undo with "
+                                 "'aurora update rollback %s'.",
+                                 r->key->text, r->key->text);
     }
     /* The status was read first, and must show the end of the update too. */
     if (update_is_active(state) || str_eq(o->status->update_id, r->applied->update->id)) return STATUS_OK;
@@ -104,7 +103,7 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
     struct str reason = STR("");
     for (uint32_t i = 1; i < d->n_update_events; i++)
         if (d->update_events[i].status != API_JOB_UPDATE_STATUS_ROLLED_BACK) reason = d->update_events[i].message;
-    o->message = arena_strf(a, "The update did not succeed (%s). %.*s", update_status_text(state), STR_ARG(reason)).p;
+    o->message = arena_textf(a, "The update did not succeed (%s). %.*s", update_status_text(state), STR_ARG(reason));
     o->exit = diagnosis_update_failure(o->status, d);
     return STATUS_OK;
 }
@@ -155,7 +154,7 @@ static enum status judge_job(const struct rollout *r, struct arena *a, struct ou
 {
     const struct api_job_status_result *s = o->status;
     if (s->cron_schedule.p) {
-        o->message = arena_strf(a, "Next run: %s", s->n_next_runs_ms ? zoned_time_text(s->next_runs_ms[0]) : "none").p;
+        o->message = arena_textf(a, "Next run: %s", s->n_next_runs_ms ? zoned_time_text(s->next_runs_ms[0]) : "none");
         return STATUS_OK;
     }
     if (s->state == API_JOB_STATE_WAITING) return STATUS_OK;

@@ -106,7 +106,7 @@ static bool parse_cluster_or_role(const char *text, void *to, struct buf *why)
     const struct job_pattern *p = to;
     if (parse_job_pattern(text, to, why) && strcmp(p->environment, "*") == 0 && strcmp(p->name, "*") == 0) return true;
     buf_reset(why);
-    return parse_error(why, "'%s' is not a cluster or a role, such as devcluster/www-data", text);
+    return buf_fail(why, "'%s' is not a cluster or a role, such as devcluster/www-data", text);
 }
 
 static bool parse_scope(const char *text, void *to, struct buf *why)
@@ -115,7 +115,7 @@ static bool parse_scope(const char *text, void *to, struct buf *why)
     bool is_valid = parse_job_pattern(text, to, why) && strcmp(p->name, "*") == 0;
     if (is_valid && (strcmp(p->environment, "*") == 0 || identifier_valid(str_c(p->environment)))) return true;
     buf_reset(why);
-    return parse_error(why, "'%s' is not a cluster, a role or an environment, such as devcluster/www-data/prod", text);
+    return buf_fail(why, "'%s' is not a cluster, a role or an environment, such as devcluster/www-data/prod", text);
 }
 
 static void print_secrets(const struct api_secrets_result *all)

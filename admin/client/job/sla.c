@@ -53,7 +53,7 @@ static const char *percent_up_for(const struct uptimes *u, struct str duration)
 static bool parse_durations(const char *text, void *to, struct buf *why)
 {
     if (is_valid_list(text, percent_up_for)) return parse_text(text, to, why);
-    return parse_error(why, "'%s' is not a list of durations, such as 30s,1h30m,7d", text);
+    return buf_fail(why, "'%s' is not a list of durations, such as 30s,1h30m,7d", text);
 }
 
 static const struct option up_count_options[] = {
@@ -86,7 +86,7 @@ static const char *uptime_at(const struct uptimes *u, struct str percentile)
 static bool parse_percentiles(const char *text, void *to, struct buf *why)
 {
     if (is_valid_list(text, uptime_at)) return parse_text(text, to, why);
-    return parse_error(why, "'%s' is not a list of percentiles between 0 and 100, such as 50,75,95.5", text);
+    return buf_fail(why, "'%s' is not a list of percentiles between 0 and 100, such as 50,75,95.5", text);
 }
 
 static const struct option uptime_options[] = {

@@ -9,7 +9,7 @@ static bool parse_bind(const char *text, void *to, struct buf *why)
 {
     const char *equals = strchr(text, '=');
     if (!equals || equals == text || strcspn(text, " \t{}") < (size_t)(equals - text))
-        return parse_error(why, "'%s' does not look like name=value", text);
+        return buf_fail(why, "'%s' does not look like name=value", text);
     return parse_texts(text, to, why);
 }
 

@@ -189,8 +189,7 @@ static struct api_docker_container *docker(const struct node *n)
     struct api_docker_container *d = ARENA_NEW(&client.arena, struct api_docker_container);
     const struct node *parameters = node_member(n, "parameters");
     d->image = text_in(n, "image");
-    d->has_parameters = true;
-    d->parameters = ARENA_ARRAY(&client.arena, struct api_docker_parameter, node_count(parameters));
+    THRIFT_SET(d, parameters, ARENA_ARRAY(&client.arena, struct api_docker_parameter, node_count(parameters)));
     for (const struct node *m = parameters ? parameters->first : NULL; m; m = m->next)
         d->parameters[d->n_parameters++] = (struct api_docker_parameter){ text_in(m, "name"), text_in(m, "value") };
     return d;
@@ -308,8 +307,7 @@ static void set_update(struct source *s, const struct node *u, struct api_job_up
     to->min_wait_in_instance_running_ms = read_seconds_as_ms(s, node_member(u, "watch_secs"));
     to->rollback_on_failure = flag_in(u, "rollback_on_failure");
     to->wait_for_batch_completion = flag_in(u, "wait_for_batch_completion");
-    to->has_sla_aware = true;
-    to->sla_aware = flag_in(u, "sla_aware");
+    THRIFT_SET(to, sla_aware, flag_in(u, "sla_aware"));
     to->has_block_if_no_pulses_after_ms = pulse != NULL;
     to->block_if_no_pulses_after_ms = read_seconds_as_ms(s, pulse);
     if (strategy) set_strategy(s, strategy, to);
@@ -348,8 +346,7 @@ static void set_cron(struct source *s, const struct node *n, struct api_job_conf
     if (tenum_value(&api_cron_collision_policy_enum, upper_case(policy->string), &v) < 0)
         source_error(s, policy->source.p, "cron_collision_policy must be KILL_EXISTING or CANCEL_NEW (got \"%s\")",
                      policy->string.p);
-    j->has_cron_collision_policy = true;
-    j->cron_collision_policy = (enum api_cron_collision_policy)v;
+    THRIFT_SET(j, cron_collision_policy, (enum api_cron_collision_policy)v);
 }
 
 static struct str key_part(const struct node *n, const char *name)
@@ -397,8 +394,7 @@ void aurora_job_read(struct source *s, const struct node *written, struct job *r
     if (!n) return;
 
     struct api_job_configuration *j = ret->description;
-    j->has_instance_count = true;
-    j->instance_count = read_integer(s, node_member(n, "instances"));
+    THRIFT_SET(j, instance_count, read_integer(s, node_member(n, "instances")));
     j->task_config = task(s, n);
     set_cron(s, n, j);
     jobspec_set_key(j, j->key, &client.arena);

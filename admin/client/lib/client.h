@@ -77,7 +77,7 @@ int64_t client_real_time(int64_t duration);
 
 /* The formatted text in client.arena, as a str and as a C string. */
 #define strf(...) arena_strf(&client.arena, __VA_ARGS__)
-#define textf(...) (strf(__VA_ARGS__).p)
+#define textf(...) arena_textf(&client.arena, __VA_ARGS__)
 
 /* 16 random hexadecimal digits, in client.arena. */
 struct str client_random_id(void);

@@ -65,7 +65,6 @@ bool cluster_has_address(const struct cluster *c);
  * there is none; the reason is in why. */
 const char *cluster_url(struct cluster *c, struct buf *why);
 /* A scheduler may list each of its `others` with both schemes. Returns the one to use: "http:" or "https:". */
-struct node;
 const char *cluster_scheme_of_others(const struct cluster *c, const struct node *others);
 /* The address of a page for people: proxy_url or the scheduler, then /scheduler/role/environment/name, as far as given.
  * NULL if the scheduler is not found. */

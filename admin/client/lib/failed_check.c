@@ -99,7 +99,7 @@ struct str failed_check_find(struct cluster *c, struct str task_id, struct arena
 {
     struct search x = { .arena = a };
     struct output o = { .cluster = c, .task_id = task_id, .file = "stderr", .name = "", .next = -1, .raw = true };
-    o.path = arena_strf(a, "%s&executor=1", output_path("output", task_id, NULL, "file", o.file, a)).p;
+    o.path = arena_textf(a, "%s&executor=1", output_path("output", task_id, NULL, "file", o.file, a));
 
     bool has_more;
     enum status st = output_read(&o, read_line, &x, &has_more);

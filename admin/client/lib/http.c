@@ -110,11 +110,11 @@ static struct curl_slist *set_request(CURL *h, const struct http_exchange *x)
     /* In a task, name the job, so that the scheduler rejects a command that would wait for that job. */
     const char *job = client.detaches ? NULL : getenv("AURORA_JOB_KEY");
     if (job && *job && !strpbrk(job, "\r\n")) {
-        headers = curl_slist_append(headers, arena_strf(&scratch, "Aurora-Caller: %s", job).p);
+        headers = curl_slist_append(headers, arena_textf(&scratch, "Aurora-Caller: %s", job));
     }
 
     if (x->body.p) {
-        headers = curl_slist_append(headers, arena_strf(&scratch, "Content-Type: %s", x->content_type).p);
+        headers = curl_slist_append(headers, arena_textf(&scratch, "Content-Type: %s", x->content_type));
         headers = curl_slist_append(headers, "Expect:");
         curl_easy_setopt(h, CURLOPT_POST, 1L);
         curl_easy_setopt(h, CURLOPT_POSTFIELDS, x->body.p);

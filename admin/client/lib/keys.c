@@ -59,8 +59,8 @@ static bool key_from(const struct parts *p, const char *text, struct job_key *k,
     k->job = (struct api_job_key){ str_c(p->v[1]), str_c(p->v[2]), str_c(p->v[3]) };
     k->text = job_text(k->cluster, &k->job);
     if (*k->cluster && job_key_valid(&k->job)) return true;
-    return parse_error(why, "'%s' is not a job key: each part must have 1 to %d letters, digits, '_', '-' and '.'",
-                       text, LIMIT_IDENTIFIER_BYTES);
+    return buf_fail(why, "'%s' is not a job key: each part must have 1 to %d letters, digits, '_', '-' and '.'", text,
+                    LIMIT_IDENTIFIER_BYTES);
 }
 
 bool parse_job_key(const char *text, void *to, struct buf *why)
@@ -71,7 +71,7 @@ bool parse_job_key(const char *text, void *to, struct buf *why)
     if (ok && p.n == 4 && lacks_cluster(&p) && is_instance_list(p.v[3]))
         cluster_explain_unknown(p.v[0], textf("'%s' names instances, but this command takes a whole job.", text));
     if (ok && p.n == 4) return key_from(&p, text, to, why);
-    return parse_error(why, "'%s' is not a job key, such as www-data/prod/hello", text);
+    return buf_fail(why, "'%s' is not a job key, such as www-data/prod/hello", text);
 }
 
 bool parse_instances_key(const char *text, void *to, struct buf *why)
@@ -80,8 +80,7 @@ bool parse_instances_key(const char *text, void *to, struct buf *why)
     bool ok = split(text, &p);
     if (ok && lacks_cluster(&p) && (p.n == 3 || (p.n == 4 && is_instance_list(p.v[3])))) insert_cluster(&p);
     if (!ok || p.n < 4 || p.n > 5)
-        return parse_error(why, "'%s' is not a job key with optional instances, such as www-data/prod/hello/0-3,7",
-                           text);
+        return buf_fail(why, "'%s' is not a job key with optional instances, such as www-data/prod/hello/0-3,7", text);
     return key_from(&p, text, to, why) && (p.n == 4 || !*p.v[4] || parse_instance_list(p.v[4], to, why));
 }
 
@@ -146,7 +145,7 @@ bool parse_job_pattern(const char *text, void *to, struct buf *why)
     bool ok = split(text, &p);
     if (ok && p.n < 4 && lacks_cluster(&p)) insert_cluster(&p);
     if (!ok || p.n > 4)
-        return parse_error(
+        return buf_fail(
             why, "'%s' is not a job key or pattern, such as devcluster/www-data or 'devcluster/*/prod/web*'", text);
     const char *part[4] = { p.v[0], "*", "*", "*" };
     for (unsigned i = 1; i < p.n; i++)
@@ -163,7 +162,7 @@ bool parse_role_key(const char *text, void *to, struct buf *why)
     bool ok = split(text, &p);
     if (ok && p.n == 1 && lacks_cluster(&p)) insert_cluster(&p);
     if (!ok || p.n != 2 || !*p.v[0] || !*p.v[1])
-        return parse_error(why, "'%s' is not a role, such as devcluster/www-data", text);
+        return buf_fail(why, "'%s' is not a role, such as devcluster/www-data", text);
     *k = (struct role_key){ p.v[0], p.v[1] };
     return true;
 }
@@ -176,9 +175,9 @@ bool parse_secret_path(const char *text, void *to, struct buf *why)
     if (ok && (p.n == 2 || p.n == 3) && lacks_cluster(&p)) insert_cluster(&p);
     ok = ok && (p.n == 3 || (p.n == 4 && identifier_valid(str_c(p.v[2]))));
     if (!ok || !secret_name_valid(str_c(p.v[1])) || !secret_name_valid(str_c(p.v[p.n - 1])))
-        return parse_error(
-            why, "a secret is named like www-data/prod/db, or www-data/db for all environments, with letters, "
-                 "digits and '_.-', and no leading dot");
+        return buf_fail(why,
+                        "a secret is named like www-data/prod/db, or www-data/db for all environments, with letters, "
+                        "digits and '_.-', and no leading dot");
     *(struct secret_path *)to = (struct secret_path){
         .cluster = p.v[0], .role = p.v[1], .environment = p.n == 4 ? p.v[2] : NULL, .name = p.v[p.n - 1]
     };

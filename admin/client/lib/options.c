@@ -18,15 +18,6 @@ const struct option common_options[] = {
 
 /* ---- parsers ---- */
 
-bool parse_error(struct buf *why, const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    buf_vaddf(why, fmt, ap);
-    va_end(ap);
-    return false;
-}
-
 bool parse_text(const char *text, void *to, struct buf *why)
 {
     (void)why;
@@ -51,7 +42,7 @@ bool parse_int(const char *text, void *to, struct buf *why)
 {
     int64_t v;
     if (!text_parse_i64(str_trim(str_c(text)), &v) || v < INT32_MIN || v > INT32_MAX)
-        return parse_error(why, "'%s' is not a whole number", text);
+        return buf_fail(why, "'%s' is not a whole number", text);
     *(int *)to = (int)v;
     return true;
 }
@@ -66,7 +57,7 @@ bool parse_count(const char *text, void *to, struct buf *why)
 bool parse_number(const char *text, void *to, struct buf *why)
 {
     if (text_parse_double(str_trim(str_c(text)), to)) return true;
-    return parse_error(why, "'%s' is not a number", text);
+    return buf_fail(why, "'%s' is not a number", text);
 }
 
 /* ---- the tables ---- */

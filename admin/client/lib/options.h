@@ -21,9 +21,6 @@
 /* Reads `text` into *to. On failure returns false, with the reason in `why` or nothing there for "invalid value". */
 typedef bool (*option_parser)(const char *text, void *to, struct buf *why);
 
-/* Appends the reason, and returns false. */
-bool parse_error(struct buf *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-
 enum option_kind {
     OPTION_END,
     OPTION_FLAG,     /* bool */

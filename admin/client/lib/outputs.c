@@ -76,10 +76,10 @@ enum status outputs_find(struct cluster *c, struct str task_id, const char *side
     for (const struct node *n = processes ? processes->first : NULL; n && !st; n = n->next) {
         const char *name = folder_name(n);
         if (!name) continue;
-        st = ask(c, output_path("files", task_id, NULL, "path", arena_strf(a, "%s/%s", logs, name).p, a), a, &runs,
-                 &why);
-        fn(name, arena_strf(a, "%s/%s/%d/stdout", logs, name, newest_run(runs)).p, arg);
-        fn(name, arena_strf(a, "%s/%s/%d/stderr", logs, name, newest_run(runs)).p, arg);
+        st =
+            ask(c, output_path("files", task_id, NULL, "path", arena_textf(a, "%s/%s", logs, name), a), a, &runs, &why);
+        fn(name, arena_textf(a, "%s/%s/%d/stdout", logs, name, newest_run(runs)), arg);
+        fn(name, arena_textf(a, "%s/%s/%d/stderr", logs, name, newest_run(runs)), arg);
         any = true;
     }
     if (!st && !any) fn("", "stdout", arg);
@@ -101,7 +101,7 @@ const char *output_take_removed(struct output *o, struct arena *a)
     long long removed = o->removed;
     o->removed = 0;
     if (!removed) return NULL;
-    return arena_strf(a, "%lld bytes of output were removed", removed).p;
+    return arena_textf(a, "%lld bytes of output were removed", removed);
 }
 
 /* ---- reading ---- */
@@ -157,12 +157,12 @@ static bool take_response(struct output *o, const struct node *response, output_
 static const char *path_of_next(struct output *o, struct arena *a)
 {
     if (!o->path) o->path = output_path("output", o->task_id, o->sidecar, "file", o->file, &client.arena);
-    const char *path = o->next < 0 ? o->path : arena_strf(a, "%s&offset=%lld", o->path, (long long)o->next).p;
-    if (!o->raw) path = arena_strf(a, "%s&own=1", path).p;
+    const char *path = o->next < 0 ? o->path : arena_textf(a, "%s&offset=%lld", o->path, (long long)o->next);
+    if (!o->raw) path = arena_textf(a, "%s&own=1", path);
     if (!o->period) return path;
 
-    path = arena_strf(a, "%s&length=%u&since=%lld", path, o->period->response_bytes, (long long)o->period->since_ms).p;
-    return o->period->until_ms ? arena_strf(a, "%s&until=%lld", path, (long long)o->period->until_ms).p : path;
+    path = arena_textf(a, "%s&length=%u&since=%lld", path, o->period->response_bytes, (long long)o->period->since_ms);
+    return o->period->until_ms ? arena_textf(a, "%s&until=%lld", path, (long long)o->period->until_ms) : path;
 }
 
 enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *ret_more)

@@ -308,7 +308,7 @@ struct http_exchange rpc_v1_request(struct cluster *c, enum api_method method, c
     struct buf body = { 0 };
     json_write(&body, api_methods[method].args, args, JSON_PLAIN);
     return (struct http_exchange){ .cluster = c,
-                                   .path = arena_strf(a, "/api/v1/%s%s", api_methods[method].name, query).p,
+                                   .path = arena_textf(a, "/api/v1/%s%s", api_methods[method].name, query),
                                    .body = buf_take(&body, a),
                                    .content_type = "application/json",
                                    .has_secret = method == API_METHOD_SET_SECRET };

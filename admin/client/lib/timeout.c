@@ -29,7 +29,7 @@ bool timeout_read(const char *text, double least, double most, const char *bound
 {
     bool is_duration = quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, ret_secs);
     if (is_duration && *ret_secs >= least && *ret_secs <= most) return true;
-    return parse_error(why, "'%s' is not a duration %s, such as 90s or 10m", text, bounds);
+    return buf_fail(why, "'%s' is not a duration %s, such as 90s or 10m", text, bounds);
 }
 
 void timeout_cancel(void)

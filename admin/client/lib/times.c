@@ -132,8 +132,8 @@ bool time_read(const char *text, int64_t now_ms, enum time_direction direction, 
 
     *ret = (struct time_span){ ms, ms };
     if (ms >= 0) return true;
-    return parse_error(why,
-                       "must be a duration such as 10m or 90d, or a time such as 2027-01-05, '2027-01-05 14:30' or "
-                       "2027-01-05T14:30:00+01:00 (got '%s')",
-                       text);
+    return buf_fail(why,
+                    "must be a duration such as 10m or 90d, or a time such as 2027-01-05, '2027-01-05 14:30' or "
+                    "2027-01-05T14:30:00+01:00 (got '%s')",
+                    text);
 }

@@ -19,7 +19,7 @@ static bool parse_size(const char *text, void *to, struct buf *why)
         *(int64_t *)to = (int64_t)mb;
         return true;
     }
-    return parse_error(why, "'%s' is not a size with a unit, such as 512MB or 4GB", text);
+    return buf_fail(why, "'%s' is not a size with a unit, such as 512MB or 4GB", text);
 }
 
 static bool parse_cpus(const char *text, void *to, struct buf *why)

@@ -39,20 +39,20 @@ bool parse_percentage(const char *text, void *to, struct buf *why)
         *(double *)to = v;
         return true;
     }
-    return parse_error(why, "'%s' is not a percentage greater than 0 and at most 100", text);
+    return buf_fail(why, "'%s' is not a percentage greater than 0 and at most 100", text);
 }
 
 bool parse_duration(const char *text, void *to, struct buf *why)
 {
     if (duration_read(str_c(text), to)) return true;
-    return parse_error(why, "'%s' is not a duration, such as 30s, 1h30m or 7d", text);
+    return buf_fail(why, "'%s' is not a duration, such as 30s, 1h30m or 7d", text);
 }
 
 bool parse_grouping(const char *text, void *to, struct buf *why)
 {
     *(bool *)to = strcmp(text, "none") == 0;
     if (*(bool *)to || strcmp(text, "by_host") == 0) return true;
-    return parse_error(why, "unknown grouping '%s': choose from by_host,none", text);
+    return buf_fail(why, "unknown grouping '%s': choose from by_host,none", text);
 }
 
 /* ---- tasks ---- */
@@ -90,8 +90,7 @@ static enum status load_tasks(struct cluster *c, const struct hosts *hosts, stru
     there.slave_hosts = hosts->v;
     enum status st = query(c, &there, ret);
     if (st || !ret->n || !hosts->n) return st;
-    q.has_job_keys = true;
-    q.job_keys = ARENA_ARRAY(&client.arena, struct api_job_key, ret->n);
+    THRIFT_SET(&q, job_keys, ARENA_ARRAY(&client.arena, struct api_job_key, ret->n));
     for (uint32_t i = 0; i < ret->n; i++)
         if (!i || by_job(&ret->v[i], &ret->v[i - 1]) != 0) q.job_keys[q.n_job_keys++] = *job_of(&ret->v[i]);
     return query(c, &q, ret);

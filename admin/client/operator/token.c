@@ -76,7 +76,7 @@ static bool parse_lifetime(const char *text, void *to, struct buf *why)
     int64_t end_ms = span.first_ms == span.last_ms ? span.last_ms : span.last_ms - 999;
     args->lifetime_secs = (end_ms - now_ms) / 1000;
     if (args->lifetime_secs < 1 || args->lifetime_secs > UINT32_MAX)
-        return parse_error(why, "must be from 1s to 36500d ahead, or never (got '%s')", text);
+        return buf_fail(why, "must be from 1s to 36500d ahead, or never (got '%s')", text);
     if (text[strlen(text) - 1] == 'M') warn("--expires %s is in minutes. For months, give days, such as 90d.", text);
     return true;
 }

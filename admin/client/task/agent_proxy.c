@@ -117,10 +117,10 @@ enum status proxy_download(struct download *d)
         struct arena a = { 0 };
         struct transfer t = { .d = d };
         const char *path = output_path("download", d->task_id, d->sidecar, "file", d->file, &a);
-        if (d->skips_gaps) path = arena_strf(&a, "%s&skip=1", path).p;
+        if (d->skips_gaps) path = arena_textf(&a, "%s&skip=1", path);
         int64_t from = d->offset;
         struct http_exchange x = { .cluster = d->cluster,
-                                   .path = arena_strf(&a, "%s&offset=%lld", path, (long long)from).p,
+                                   .path = arena_textf(&a, "%s&offset=%lld", path, (long long)from),
                                    .on_piece = on_piece,
                                    .only_success = true,
                                    .arg = &t };

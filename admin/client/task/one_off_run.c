@@ -45,7 +45,7 @@ static bool parse_environment(const char *text, void *to, struct buf *why)
 static bool parse_assignment(const char *text, void *to, struct buf *why)
 {
     if (*text != '=' && strchr(text, '=')) return parse_texts(text, to, why);
-    return parse_error(why, "'%s' must have a name, '=' and a value", text);
+    return buf_fail(why, "'%s' must have a name, '=' and a value", text);
 }
 
 static bool parse_timeout(const char *text, void *to, struct buf *why)

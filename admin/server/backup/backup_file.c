@@ -132,9 +132,9 @@ int backup_write_compressed(const char *dir, const char *name, const atomic_bool
 {
     struct arena a = { 0 };
     struct out o = { .cancel = cancel };
-    struct backup_source in = { .fd = open(arena_strf(&a, "%s/%s", dir, name).p, O_RDONLY | O_CLOEXEC) };
+    struct backup_source in = { .fd = open(arena_textf(&a, "%s/%s", dir, name), O_RDONLY | O_CLOEXEC) };
     int err = in.fd < 0 ? backup_fail(errno, err_text) : 0;
-    if (!err) err = open_draft(&o, dir, arena_strf(&a, "%s" COMPRESSED_SUFFIX, name).p, err_text);
+    if (!err) err = open_draft(&o, dir, arena_textf(&a, "%s" COMPRESSED_SUFFIX, name), err_text);
     if (!err) err = publish(&o, backup_compress(&in, put, &o), err_text);
     if (in.fd >= 0) (void)close(in.fd);
     backup_source_release(&in);

@@ -164,7 +164,7 @@ static void on_backup(struct backup_outcome outcome, void *arg)
     /* Aurora responds with OK even after a failure. */
     if (outcome.err) {
         answer_failure(r, reports_files(t) ? API_RESPONSE_CODE_ERROR : API_RESPONSE_CODE_OK,
-                       arena_strf(&t->arena, "No backup was written to %s: %s", r->c.dir, outcome.why).p);
+                       arena_textf(&t->arena, "No backup was written to %s: %s", r->c.dir, outcome.why));
         return;
     }
     report_file(r, outcome.name);
@@ -202,7 +202,7 @@ static void on_generation(int err, const char *why, void *arg)
     if (r->state == RECOVERY_STOPPED) return;
     if (err) {
         answer_failure(r, API_RESPONSE_CODE_ERROR_TRANSIENT,
-                       arena_strf(&r->head->arena, "The backup was not restored: %s", why).p);
+                       arena_textf(&r->head->arena, "The backup was not restored: %s", why));
         return;
     }
     r->head->has_generation = true;

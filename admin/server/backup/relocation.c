@@ -23,7 +23,6 @@ static void apply(struct store *backup, struct api_op op)
 {
     int err = store_apply(backup, &op);
     assert(!err);
-    (void)err;
 }
 
 static void apply_carried(struct store *backup, struct api_remove_tasks carrier)

@@ -143,7 +143,7 @@ static void add_secrets(struct writer *w, struct str name, const char *path, int
     for (const struct dirent *e; !w->err && (e = readdir(dir));) {
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
         struct str member = arena_strf(&w->arena, "%s/%s", name.p, e->d_name);
-        const char *file = arena_strf(&w->arena, "%s/%s", path, e->d_name).p;
+        const char *file = arena_textf(&w->arena, "%s/%s", path, e->d_name);
         struct stat st;
         if (stat(file, &st) != 0 || access(file, R_OK) != 0) continue;
         if (S_ISREG(st.st_mode)) add_file(w, member, file);
@@ -186,7 +186,7 @@ int state_copy_write(const struct flags *flags, const char *backup_name, int fd,
         add_file(&w, arena_strf(&w.arena, "files/%s", path + strspn(path, "/")), path);
     }
 
-    add_file(&w, STR("backup"), arena_strf(&w.arena, "%s/%s", flag_text(flags, FLAG_backup_dir), backup_name).p);
+    add_file(&w, STR("backup"), arena_textf(&w.arena, "%s/%s", flag_text(flags, FLAG_backup_dir), backup_name));
     put(&w, zeros, sizeof(zeros));
     arena_release(&w.arena);
     return w.err;

@@ -26,7 +26,7 @@ static struct lego_result not_started(const char *what, int error, struct arena 
 /* Creates the directories on its way too. Returns 0 or an errno. */
 static int write_file(const char *home, const char *name, struct str text, struct arena *a)
 {
-    char *path = (char *)arena_strf(a, "%s/%s", home, name).p;
+    char *path = (char *)arena_textf(a, "%s/%s", home, name);
     for (char *slash = path + strlen(home); (slash = strchr(slash + 1, '/'));) {
         *slash = 0;
         if (mkdir(path, 0700) != 0) return errno;
@@ -49,7 +49,7 @@ static const char *account_key_name(const struct lego_order *order, struct arena
 
     char *authority = (char *)arena_str(a, server.authority).p;
     for (char *colon; (colon = strchr(authority, ':'));) *colon = '_';
-    return arena_strf(a, "accounts/%s/%s/keys/%s.key", authority, order->email, order->email).p;
+    return arena_textf(a, "accounts/%s/%s/keys/%s.key", authority, order->email, order->email);
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *place)
@@ -64,14 +64,14 @@ static int remove_entry(const char *path, const struct stat *st, int type, struc
 static int start_lego(const struct lego_order *order, const char *home, struct child *lego, struct arena *a)
 {
     const char *argv[] = { "lego",
-                           arena_strf(a, "--server=%s", order->directory).p,
-                           arena_strf(a, "--email=%s", order->email).p,
+                           arena_textf(a, "--server=%s", order->directory),
+                           arena_textf(a, "--email=%s", order->email),
                            "--accept-tos",
-                           arena_strf(a, "--path=%s", home).p,
-                           arena_strf(a, "--csr=%s/request.pem", home).p,
+                           arena_textf(a, "--path=%s", home),
+                           arena_textf(a, "--csr=%s/request.pem", home),
                            "--filename=host",
                            "--http",
-                           arena_strf(a, "--http.webroot=%s", home).p,
+                           arena_textf(a, "--http.webroot=%s", home),
                            "run",
                            NULL };
 
@@ -87,7 +87,7 @@ static struct lego_result await_lego(const char *home, struct child *lego, struc
     struct lego_result result = { .outcome = CERTIFICATE_REJECTED };
     if (lego->was_stopped)
         result.error = arena_strf(a, "The CA has not completed the order within %d seconds.", TIME_LIMIT_SECS);
-    else if (!has_succeeded || settings_read_file(arena_strf(a, "%s/certificates/host.crt", home).p, &chain, NULL) != 0)
+    else if (!has_succeeded || settings_read_file(arena_textf(a, "%s/certificates/host.crt", home), &chain, NULL) != 0)
         result = lego_explain(buf_cstr(&lego->messages), a);
     else
         result =
@@ -117,7 +117,7 @@ struct lego_result lego_run(const struct lego_order *order, struct arena *a)
     if (!parent || access(parent, W_OK) != 0) parent = getenv("TMPDIR");
     if (!parent || !*parent) parent = "/tmp";
 
-    char *home = (char *)arena_strf(a, "%s/aurora-lego-XXXXXX", parent).p;
+    char *home = (char *)arena_textf(a, "%s/aurora-lego-XXXXXX", parent);
     if (!mkdtemp(home)) return not_started("create a temporary directory", errno, a);
     struct lego_result result = run_in(order, home, a);
     (void)nftw(home, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS);

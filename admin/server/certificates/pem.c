@@ -204,7 +204,7 @@ const char *pem_check(struct str text, const char *host, struct pem *ret, struct
     release_identity(&id);
 
     if (!error && ret->text.n > LIMIT_CERTIFICATE_BYTES)
-        return arena_strf(a, "has a chain and key of more than %d bytes", LIMIT_CERTIFICATE_BYTES).p;
+        return arena_textf(a, "has a chain and key of more than %d bytes", LIMIT_CERTIFICATE_BYTES);
     return error;
 }
 
@@ -326,7 +326,7 @@ static void sign(X509 *cert, const struct identity *issuer, const char *constrai
 
 struct pem pem_new_ca(int64_t now_ms, struct arena *a)
 {
-    struct identity ca = new_identity(arena_strf(a, "Aurora routes %016" PRIx64, random_number()).p, CA_DAYS, now_ms);
+    struct identity ca = new_identity(arena_textf(a, "Aurora routes %016" PRIx64, random_number()), CA_DAYS, now_ms);
     time_t now = (time_t)(now_ms / 1000);
     require(X509_time_adj_ex(X509_getm_notBefore(ca.own), -CA_BACKDATE_DAYS, 0, &now));
     sign(ca.own, &ca, "critical,CA:true,pathlen:0", "critical,keyCertSign");

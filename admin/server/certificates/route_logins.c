@@ -58,9 +58,8 @@ void route_logins_fill(const struct store *store, const struct secret_keys *keys
 
 static const char *how_to_admit(const struct api_job_key *job, struct str name, struct arena *a)
 {
-    return arena_strf(a, "Store lines of user:password with 'aurora secret set %.*s/%.*s/%.*s'", STR_ARG(job->role),
-                      STR_ARG(job->environment), STR_ARG(name))
-        .p;
+    return arena_textf(a, "Store lines of user:password with 'aurora secret set %.*s/%.*s/%.*s'", STR_ARG(job->role),
+                       STR_ARG(job->environment), STR_ARG(name));
 }
 
 void route_logins_warn(const struct store *store, const struct secret_keys *keys, const struct api_task_config *task,

@@ -76,7 +76,6 @@ void peers_call_roll(const struct peers *p, struct roll_call *ret);
 void peers_ask_for_reports(struct peers *p, bool probes_disks);
 /* The name of a scheduler that runs in this group's path with another log, so that an operator must choose one. NULL:
  * there is none. Valid until the loop runs again. */
-const char *peers_other_log(const struct peers *p);
 /* The level of core/base/group_features.h that every scheduler which could lead supports. */
 unsigned peers_features(const struct peers *p);
 

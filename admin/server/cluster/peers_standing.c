@@ -110,7 +110,7 @@ bool peers_group_runs(const struct peers *p)
     return false;
 }
 
-const char *peers_other_log(const struct peers *p)
+static const char *peers_other_log(const struct peers *p)
 {
     for (const struct member *m = p->members.v; m < p->members.v + p->members.n; m++) {
         if (!m->registered || !m->foreign || !m->report.participates || !m->report.holds_log) continue;

@@ -75,7 +75,7 @@ static struct str read_token(struct properties *r, const char *ends)
 
 static void warn_about(const struct properties *r, struct str key, const char *what)
 {
-    log_settings_warning(arena_strf(r->arena, "%s:%u: %s %s", r->path, r->line, key.p, what).p);
+    log_settings_warning(arena_textf(r->arena, "%s:%u: %s %s", r->path, r->line, key.p, what));
 }
 
 /* NULL for a key that is not ours. */

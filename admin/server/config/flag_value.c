@@ -66,7 +66,7 @@ static struct str find_choice(const char *choices, struct str text)
 {
     for (struct str rest = str_c(choices); rest.n;) {
         struct str choice = str_cut(&rest, '|');
-        if (choice.n == text.n && strncasecmp(choice.p, text.p, text.n) == 0) return choice;
+        if (str_eq_nocase(choice, text)) return choice;
     }
     return (struct str){ 0 };
 }

@@ -46,10 +46,8 @@ static int set_value(struct flags *f, enum flag_id id, struct str raw, struct bu
         return flags_error(err_text, "flag -%s: '%.*s' is not %s", fl->name, STR_ARG(shown(fl, text)),
                            flag_expects(fl));
     if (fl->kind == KIND_DATA && flag_counts_bits(text))
-        log_settings_warning(arena_strf(&f->arena,
-                                        "flag -%s: '%s' counts bits, as in Aurora; KB, MB and GB count bytes", fl->name,
-                                        v->text.p)
-                                 .p);
+        log_settings_warning(arena_textf(
+            &f->arena, "flag -%s: '%s' counts bits, as in Aurora; KB, MB and GB count bytes", fl->name, v->text.p));
     const char *broken = flag_broken_rule(fl, v);
     if (broken) buf_addf(err_text, "flag -%s: '%.*s' %s", fl->name, STR_ARG(shown(fl, text)), broken);
     return broken ? ERR_INVALID : 0;
@@ -97,7 +95,7 @@ static int add_file(struct flags *f, struct args *a, const char *path, const cha
     for (struct str rest = str_c(buf_cstr(&content)); !err && !problem && rest.n; number++) {
         struct str line = str_trim(str_cut(&rest, '\n'));
         if (line.n && line.p[0] != '#')
-            err = add_arg(f, a, line, arena_strf(&f->arena, "%s:%u: ", path, number).p, err_text);
+            err = add_arg(f, a, line, arena_textf(&f->arena, "%s:%u: ", path, number), err_text);
     }
     buf_release(&content);
     return err || problem ? ERR_INVALID : 0;
@@ -173,9 +171,9 @@ static bool is_bool_word(struct str s)
 static int set_bool(struct flags *f, const struct option *o, struct buf *err_text)
 {
     struct str value = o->value.p ? unquote(o->value) : STR("true");
-    if (o->negated && value.n == 4 && strncasecmp(value.p, "true", 4) == 0)
+    if (o->negated && str_eq_nocase(value, STR("true")))
         value = STR("false");
-    else if (o->negated && value.n == 5 && strncasecmp(value.p, "false", 5) == 0)
+    else if (o->negated && str_eq_nocase(value, STR("false")))
         value = STR("true");
     return set_value(f, (enum flag_id)o->id, value, err_text);
 }
@@ -212,13 +210,11 @@ static int clean_value(struct flags *f, struct option *o, const char *origin, st
 
     int other = is_quoted || !value.n ? -1 : embedded_flag(o);
     if (other >= 0) {
-        const char *message =
-            arena_strf(&f->arena,
-                       "flag -%s: its value contains the flag -%s; put each flag on its own line, or quote the value",
-                       fl->name, flag_table[other].name)
-                .p;
+        const char *message = arena_textf(
+            &f->arena, "flag -%s: its value contains the flag -%s; put each flag on its own line, or quote the value",
+            fl->name, flag_table[other].name);
         if (o->id != FLAG_thermos_executor_flags) return flags_error(err_text, "%s", message);
-        log_settings_warning(arena_strf(&f->arena, "%s%s", origin, message).p);
+        log_settings_warning(arena_textf(&f->arena, "%s%s", origin, message));
     }
 
     /* In free text it may be meant. Dropping it could change a password, or the directory of the replicated log. */
@@ -227,9 +223,8 @@ static int clean_value(struct flags *f, struct option *o, const char *origin, st
     if (value.n < whole.n && is_text && !is_quoted && o->id != FLAG_mesos_master_address) {
         o->value = whole;
         log_settings_warning(
-            arena_strf(&f->arena, "%sflag -%s: the comment or backslash is part of its value; put the value in quotes",
-                       origin, fl->name)
-                .p);
+            arena_textf(&f->arena, "%sflag -%s: the comment or backslash is part of its value; put the value in quotes",
+                        origin, fl->name));
     }
     return 0;
 }

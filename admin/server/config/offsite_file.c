@@ -20,7 +20,7 @@ static const char *check_variables(const struct offsite_file *f, struct arena *a
                                              "RESTIC_PASSWORD_COMMAND" };
     for (size_t i = 0; i < sizeof(elsewhere) / sizeof(*elsewhere); i++)
         if (offsite_file_value(f, elsewhere[i]).n)
-            return arena_strf(a, "it must not set %s, because a restore has only this file", elsewhere[i]).p;
+            return arena_textf(a, "it must not set %s, because a restore has only this file", elsewhere[i]);
 
     struct str repository = offsite_file_value(f, "RESTIC_REPOSITORY");
     if (!repository.n) return "it must set RESTIC_REPOSITORY";
@@ -51,7 +51,7 @@ static bool means_something_to_a_shell(struct str value)
 /* Whether the file's text has the value in quotes that protect it from a shell. */
 static bool is_quoted_for_a_shell(struct str value, const char *text, struct arena *a)
 {
-    if (!memchr(value.p, '\'', value.n) && strstr(text, arena_strf(a, "='%.*s'", STR_ARG(value)).p)) return true;
+    if (!memchr(value.p, '\'', value.n) && strstr(text, arena_textf(a, "='%.*s'", STR_ARG(value)))) return true;
 
     struct buf quoted = { 0 };
     buf_adds(&quoted, "=\"");
@@ -95,14 +95,14 @@ const char *offsite_file_read(const char *path, struct offsite_file *ret, struct
     struct buf text = { 0 };
     *ret = (struct offsite_file){ 0 };
     int err = settings_read_file(path, &text, NULL);
-    if (!err) ret->variables = env_file_parse((struct str){ buf_cstr(&text), (uint32_t)text.len }, NULL, a);
+    if (!err) ret->variables = env_file_parse(buf_str(&text), NULL, a);
     ret->traits.has_doubtful_password = has_doubtful_password(ret, &text, a);
     ret->traits.is_append_only = str_eq(offsite_file_value(ret, "AURORA_APPEND_ONLY"), STR("true"));
     buf_release(&text);
     if (err == ERR_NOT_FOUND) return "it does not exist";
     if (err == ERR_TOO_BIG) return "it is too large";
     if (err) return "it cannot be read";
-    if (ret->variables.problem) return arena_strf(a, "line %u: %s", ret->variables.line, ret->variables.problem).p;
+    if (ret->variables.problem) return arena_textf(a, "line %u: %s", ret->variables.line, ret->variables.problem);
 
     const char *problem = check_variables(ret, a);
     if (!problem) find_location(ret, a);

@@ -46,7 +46,7 @@ static struct str bare_value(struct str file, struct arena *a)
 
 static const char *too_large(struct arena *a)
 {
-    return arena_strf(a, "is too large: the secrets of a task may have %u bytes", LIMIT_TASK_SECRET_BYTES).p;
+    return arena_textf(a, "is too large: the secrets of a task may have %u bytes", LIMIT_TASK_SECRET_BYTES);
 }
 
 const char *secret_value_of(struct str content, struct str *ret, struct arena *a)
@@ -89,9 +89,8 @@ static const char *missing(struct secret_files *f, struct secret *secret)
     /* It is named as the user should set it. Files belong to the whole role. */
     secret->is_of_environment = f->has_keys;
     if (f->has_keys)
-        return arena_strf(&f->arena, "is missing (set it with 'aurora secret set %s')",
-                          secret_path(f->read.role, f->read.environment, secret->name, &f->arena))
-            .p;
+        return arena_textf(&f->arena, "is missing (set it with 'aurora secret set %s')",
+                           secret_path(f->read.role, f->read.environment, secret->name, &f->arena));
     if (f->directory) return "is missing (add its file to -secrets_dir; 'aurora secret set' needs -secrets_key_file)";
     return "is missing: the scheduler has no -secrets_dir, and no -secrets_key_file for 'aurora secret set'";
 }
@@ -112,7 +111,7 @@ static const char *read_secret(struct secret_files *f, struct secret *secret, st
         close(fd);
         return error;
     }
-    if (tries_file && errno != ENOENT) return arena_strf(&f->arena, "cannot be read: %s", strerror(errno)).p;
+    if (tries_file && errno != ENOENT) return arena_textf(&f->arena, "cannot be read: %s", strerror(errno));
 
     if (stored.problem) return stored.problem;
     if (!stored.value.p) return missing(f, secret);

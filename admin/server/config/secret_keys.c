@@ -138,9 +138,8 @@ const char *secret_decrypt(const struct secret_keys *keys, const struct api_stor
     const struct secret_key *key = secret_keys_find(keys, secret->key_id);
     if (!keys->n) return "cannot be decrypted: the leading scheduler has no -secrets_key_file";
     if (!key)
-        return arena_strf(a, "cannot be decrypted: the leading scheduler's -secrets_key_file lacks the key %.*s",
-                          STR_ARG(secret->key_id))
-            .p;
+        return arena_textf(a, "cannot be decrypted: the leading scheduler's -secrets_key_file lacks the key %.*s",
+                           STR_ARG(secret->key_id));
     if (secret->ciphertext.n <= NONCE_BYTES + TAG_BYTES) return corrupt;
 
     uint32_t padded = secret->ciphertext.n - NONCE_BYTES - TAG_BYTES;

@@ -52,7 +52,7 @@ static int read_flag_file(struct settings *s, const struct flags *f, enum flag_i
     struct buf b = { 0 };
     int err = settings_read_file(path, &b, NULL);
     if (!err)
-        ret->text = arena_str(&s->arena, (struct str){ buf_cstr(&b), (uint32_t)b.len });
+        ret->text = arena_str(&s->arena, buf_str(&b));
     else
         buf_addf(err_text, "flag -%s: cannot read %s: %s", flag_name(id), path, err_str(err));
     buf_release(&b);

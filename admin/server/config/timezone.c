@@ -85,7 +85,7 @@ static int read_from_database(const char *name, struct zone *ret, struct arena *
     struct str path = arena_strf(a, DATABASE "%s", name);
     struct buf b = { 0 };
     int err = settings_read_file(path.p, &b, NULL);
-    if (!err) err = zone_read((struct str){ buf_cstr(&b), (uint32_t)b.len }, ret, a);
+    if (!err) err = zone_read(buf_str(&b), ret, a);
     buf_release(&b);
     return err ? ERR_NOT_FOUND : 0;
 }

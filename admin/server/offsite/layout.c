@@ -16,7 +16,7 @@ enum { ID_DIGITS = 64 };
 /* The name has no directory, which some versions of restic reject. No key has a plus sign. */
 const char *layout_path(struct str item, struct arena *a)
 {
-    char *path = (char *)arena_strf(a, "/%s.tar", item.p).p;
+    char *path = (char *)arena_textf(a, "/%s.tar", item.p);
     for (char *slash; (slash = strchr(path + 1, '/'));) *slash = '+';
     return path;
 }
@@ -24,7 +24,7 @@ const char *layout_path(struct str item, struct arena *a)
 static const char *tag(const char *name, struct str value, struct arena *a)
 {
     if (!value.p) return "";
-    char *text = (char *)arena_strf(a, ",%s=%.*s", name, STR_ARG(value)).p;
+    char *text = (char *)arena_textf(a, ",%s=%.*s", name, STR_ARG(value));
     for (char *comma; (comma = strchr(text + 1, ','));) *comma = '_';
     return text;
 }
@@ -33,12 +33,12 @@ const char *layout_tags(const struct offsite_work *w, struct arena *a)
 {
     const char *item = tag("item", w->item, a), *job = tag("job", w->job, a);
     const char *cluster = tag("cluster", w->cluster, a), *series = tag("series", w->series, a);
-    return arena_strf(a, "aurora=" FORMAT "%s%s%s%s", item, job, cluster, series).p;
+    return arena_textf(a, "aurora=" FORMAT "%s%s%s%s", item, job, cluster, series);
 }
 
 const char *layout_state_tags(struct str cluster_name, uint32_t n_jobs, struct arena *a)
 {
-    return arena_strf(a, "jobs=%u,release=%s%s", n_jobs, BUILD_VERSION, tag("name", cluster_name, a)).p;
+    return arena_textf(a, "jobs=%u,release=%s%s", n_jobs, BUILD_VERSION, tag("name", cluster_name, a));
 }
 
 const char *layout_lineage_tags(const struct lineage *l, struct arena *a)

@@ -18,12 +18,12 @@ char **restic_environment(const struct offsite_file *f, struct arena *a)
 {
     const char **own = ARENA_ARRAY(a, const char *, f->variables.n + 3), **next = own;
     for (const struct env_variable *v = f->variables.v; v < f->variables.v + f->variables.n; v++)
-        *next++ = arena_strf(a, "%.*s=%.*s", STR_ARG(v->name), STR_ARG(v->value)).p;
+        *next++ = arena_textf(a, "%.*s=%.*s", STR_ARG(v->name), STR_ARG(v->value));
 
     /* restic's memory grows with its threads. */
     *next++ = "GOMAXPROCS=2";
     const char *cache = getenv("CACHE_DIRECTORY");
-    if (cache) *next = arena_strf(a, "RESTIC_CACHE_DIR=%s/restic", cache).p;
+    if (cache) *next = arena_textf(a, "RESTIC_CACHE_DIR=%s/restic", cache);
     return child_environment(own, RESTIC_ARGS("PATH=", "HOME=", "TMPDIR="), a);
 }
 

@@ -34,9 +34,8 @@ static const char *open_repository(struct offsite_run *run, struct restic *r, st
 
         /* A new repository in the place of a lost one would hide the loss. */
         if (strs_contain(run->work->names, run->work->n_names, r->file.location))
-            return arena_strf(r->arena, "the repository is unreachable or gone, and is not created again (%s)",
-                              r->error.p)
-                .p;
+            return arena_textf(r->arena, "the repository is unreachable or gone, and is not created again (%s)",
+                               r->error.p);
         if (r->file.traits.has_doubtful_password) return "no repository is created: " OFFSITE_DOUBTFUL_PASSWORD;
         if (!restic_run(r, RESTIC_ARGS("init"), out) || !restic_run(r, read_config, out)) return r->error.p;
     }
@@ -57,7 +56,7 @@ static const char *list_copies(struct offsite_run *run, struct restic *r, struct
 
     /* The tag of a dump was written before its size was known. Keep that estimate if the sizes cannot be read. */
     if (!strstr(buf_cstr(out), "\"dump=1\"")) return NULL;
-    tags = arena_strf(r->arena, "%s,dump=1", tags).p;
+    tags = arena_textf(r->arena, "%s,dump=1", tags);
     if (restic_run(r, RESTIC_ARGS("find", "--no-lock", "--json", "--tag", tags, "*.tar"), out))
         layout_read_sizes(buf_str(out), &run->result.list);
     return NULL;
@@ -86,7 +85,7 @@ static const char *forget_copies(const struct offsite_work *w, struct restic *r,
 static bool start_backup(const struct offsite_run *run, struct restic *r, const char *more_tags)
 {
     const struct offsite_work *w = run->work;
-    more_tags = arena_strf(r->arena, "%s%s", more_tags, layout_lineage_tags(&run->lineage, r->arena)).p;
+    more_tags = arena_textf(r->arena, "%s%s", more_tags, layout_lineage_tags(&run->lineage, r->arena));
     return restic_start(r, CHILD_READS_DATA,
                         RESTIC_ARGS("backup", "--json", "--force", "--host=aurora", "--stdin", "--stdin-filename",
                                     layout_path(w->item, r->arena) + 1, "--tag", layout_tags(w, r->arena), "--tag",
@@ -260,7 +259,7 @@ static const char *perform(struct offsite_run *run, struct restic *r, struct buf
 {
     /* The file is read each time, so new keys need no reload. */
     const char *problem = offsite_file_read(flag_text(run->flags, FLAG_offsite_file), &r->file, r->arena);
-    if (problem) return arena_strf(r->arena, "-offsite_file: %s", problem).p;
+    if (problem) return arena_textf(r->arena, "-offsite_file: %s", problem);
     run->has_traits = true;
     run->traits = r->file.traits;
 
@@ -283,7 +282,7 @@ static const char *perform(struct offsite_run *run, struct restic *r, struct buf
 void offsite_perform(struct offsite_run *run)
 {
     struct restic r = { .is_cancelled = &run->is_cancelled, .arena = &run->arena };
-    r.children_path = arena_strf(r.arena, "%s/" LOCKS_CHILDREN_FILE, flag_text(run->flags, FLAG_backup_dir)).p;
+    r.children_path = arena_textf(r.arena, "%s/" LOCKS_CHILDREN_FILE, flag_text(run->flags, FLAG_backup_dir));
     struct buf scratch = { 0 };
     run->result.error = str_c(perform(run, &r, &scratch));
     buf_release(&scratch);

@@ -51,13 +51,12 @@ static void count_port_obstacle(struct sched *s, struct capacity *x, const struc
 {
     struct arena *a = &s->step.scratch;
     if (claimed)
-        count_obstacle(x, arena_strf(a, "Port %d would be in use by %.*s", claimed->port, STR_ARG(claimed->job)).p);
+        count_obstacle(x, arena_textf(a, "Port %d would be in use by %.*s", claimed->port, STR_ARG(claimed->job)));
     else if (taken->port && !(taken->holder && job_key_eq(task_job(taken->holder), x->config->api->job)))
         count_obstacle(x, port_obstacle_text(taken, a).p);
     else
-        count_obstacle(x, arena_strf(a, "Port %u is in use by another instance of this job",
-                                     (taken->port ? taken->port : x->config->ports->fixed)->number)
-                              .p);
+        count_obstacle(x, arena_textf(a, "Port %u is in use by another instance of this job",
+                                      (taken->port ? taken->port : x->config->ports->fixed)->number));
 }
 
 static bool will_stop(const struct task *t, void *capacity)

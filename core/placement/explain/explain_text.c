@@ -248,7 +248,7 @@ static const char *list_values(const struct obstacle *o, struct arena *a)
 {
     const char *list = "";
     for (uint32_t i = 0; i < o->n_values; i++)
-        list = arena_strf(a, "%s%s%.*s", list, i ? ", " : "", STR_ARG(o->values[i])).p;
+        list = arena_textf(a, "%s%s%.*s", list, i ? ", " : "", STR_ARG(o->values[i]));
     return list;
 }
 

@@ -132,7 +132,7 @@ struct str port_obstacle_text(const struct port_obstacle *obstacle, struct arena
         return arena_strf(a,
                           "%s was another job's, and the absent agent %.*s may still send that job's calls there; "
                           "if it runs no containers, say so with 'aurora agent drain %.*s'",
-                          obstacle->port == &any_port ? "Each free port" : arena_strf(a, "Port %u", number).p,
+                          obstacle->port == &any_port ? "Each free port" : arena_textf(a, "Port %u", number),
                           STR_ARG(obstacle->laggard), STR_ARG(obstacle->laggard));
     if (obstacle->laggard.n)
         return arena_strf(a, "Port %u was another job's, and agent %.*s may still send that job's calls there", number,
@@ -205,7 +205,6 @@ void fixed_ports_assign(const struct store *store, const struct config *config, 
             /* The bag has at least n ports, and this one is in the list twice. */
             bool is_replaced = replace_port(&any, NULL, ports, n, i);
             assert(is_replaced);
-            (void)is_replaced;
         }
         assigned[i].port = (int32_t)ports[i];
     }

@@ -122,7 +122,7 @@ static struct str instance_key(struct sched *s, const struct api_job_key *job, i
     buf_add_str(key, job->role);
     buf_add_str(key, job->environment);
     buf_add_str(key, job->name);
-    return (struct str){ (const char *)key->data, (uint32_t)key->len };
+    return buf_view(key);
 }
 
 struct hold *hold_of(struct sched *s, const struct api_job_key *job, int32_t instance)

@@ -272,7 +272,6 @@ static void take_all(struct bag *b, const milli *want, bool revocable_task, cons
         milli rest = take_scalar(b, (enum resource_kind)k, want[k], true, revocable_task, sc, out);
         rest = take_scalar(b, (enum resource_kind)k, rest, false, revocable_task, sc, out);
         assert(rest == 0);
-        (void)rest;
     }
 }
 

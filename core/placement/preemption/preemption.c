@@ -63,7 +63,7 @@ static_assert(sizeof(job_stats) / sizeof(*job_stats) == JOB_STATS, "one name eac
 
 static const char *job_stat_name(struct sched *s, enum job_stat which, struct str job)
 {
-    return arena_strf(&s->step.scratch, "%s_%.*s", job_stats[which], STR_ARG(job)).p;
+    return arena_textf(&s->step.scratch, "%s_%.*s", job_stats[which], STR_ARG(job));
 }
 
 static void count_job(struct sched *s, enum job_stat which, struct str job, uint64_t n)

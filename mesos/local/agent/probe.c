@@ -184,7 +184,7 @@ void probe_cancel(struct probe *p)
 
 static bool open_networks(struct probe *p, pid_t pid)
 {
-    p->network_fd = open(arena_strf(&p->arena, "/proc/%d/ns/net", (int)pid).p, O_RDONLY | O_CLOEXEC);
+    p->network_fd = open(arena_textf(&p->arena, "/proc/%d/ns/net", (int)pid), O_RDONLY | O_CLOEXEC);
     p->own_network_fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
 
     /* Root of a user namespace may be able to enter the task's network, but not to return. */

@@ -6,6 +6,7 @@
 #include "mesos/local/agent/disk/volumes.h"
 #include "mesos/output/paths.h"
 #include "net/addr.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -152,9 +153,7 @@ void runner_stop_tasks(struct runner *r, enum stop_scope scope, void (*cb)(void 
     r->cb = cb;
     r->arg = arg;
     if (r->stopper) return;
-    r->stopper = xmalloc(sizeof(*r->stopper));
-    uv_timer_init(r->config.loop, r->stopper);
-    r->stopper->data = r;
+    r->stopper = loop_timer_new(r->config.loop, r);
     uv_timer_start(r->stopper, stop_remaining, 0, STOP_POLL_MS);
 }
 
@@ -181,11 +180,6 @@ void runner_maybe_closed(struct runner *r)
     http_client_close(r->client, free_runner, r);
 }
 
-static void free_handle(uv_handle_t *handle)
-{
-    free(handle);
-}
-
 static void on_names_closed(void *arg)
 {
     struct runner *r = arg;
@@ -210,7 +204,7 @@ void runner_close(struct runner *r, void (*cb)(void *arg), void *arg)
     {
         runner_forget(run);
     }
-    if (r->stopper) uv_close((uv_handle_t *)r->stopper, free_handle);
+    if (r->stopper) loop_handle_free(r->stopper);
     if (r->names) names_close(r->names, on_names_closed, r);
     if (r->upkeep) upkeep_close(r->upkeep, on_upkeep_closed, r);
     runner_maybe_closed(r);

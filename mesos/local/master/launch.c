@@ -45,14 +45,14 @@ static void refuse_operation(struct master *m, struct framework *f, const Mesos_
 static bool validate_offers(struct master *m, const struct framework *f, const Mesos__Scheduler__Call__Accept *accept,
                             struct buf *err_text)
 {
-    if (accept->n_offer_ids == 0) return validate_fail(err_text, "No offers specified");
-    if (accept->n_offer_ids > 1) return validate_fail(err_text, "mesos-local takes one offer in each call");
+    if (accept->n_offer_ids == 0) return buf_fail(err_text, "No offers specified");
+    if (accept->n_offer_ids > 1) return buf_fail(err_text, "mesos-local takes one offer in each call");
 
     const struct offered *o = offer_find(m, accept->offer_ids[0]->value);
-    if (!o) return validate_fail(err_text, "Offer %s is no longer valid", accept->offer_ids[0]->value);
+    if (!o) return buf_fail(err_text, "Offer %s is no longer valid", accept->offer_ids[0]->value);
     if (o->fw != f)
-        return validate_fail(err_text, "Offer %s has invalid framework %s while framework %s is expected", o->id,
-                             o->fw->id, f->id);
+        return buf_fail(err_text, "Offer %s has invalid framework %s while framework %s is expected", o->id, o->fw->id,
+                        f->id);
     return true;
 }
 
@@ -88,7 +88,7 @@ static struct str running_executor(const char *id, void *arg)
 {
     struct launch *l = arg;
     const struct executor *e = executor_find(l->agent, l->fw, id);
-    return e ? (struct str){ (const char *)e->identity.data, (uint32_t)e->identity.len } : (struct str){ 0 };
+    return e ? buf_view(&e->identity) : (struct str){ 0 };
 }
 
 static struct executor *join_executor(struct launch *l, const Mesos__ExecutorInfo *info)

@@ -200,12 +200,12 @@ static void fill_url(const struct master *m, const struct agent *a, Mesos__Offer
     const uint8_t *ip = (const uint8_t *)&m->config.self.ip;
     Mesos__Address *address = proto_new(&mesos__address__descriptor, mem);
     address->hostname = a->hostname;
-    address->ip = (char *)arena_strf(mem, "%u.%u.%u.%u", ip[0], ip[1], ip[2], ip[3]).p;
+    address->ip = (char *)arena_textf(mem, "%u.%u.%u.%u", ip[0], ip[1], ip[2], ip[3]);
     address->port = m->config.self.port;
     p->url = proto_new(&mesos__url__descriptor, mem);
     p->url->scheme = (char *)"http";
     p->url->address = address;
-    p->url->path = (char *)arena_strf(mem, "/slave(%u)", a->number).p;
+    p->url->path = (char *)arena_textf(mem, "/slave(%u)", a->number);
 }
 
 static void fill_executors(const struct offered *o, Mesos__Offer *p, struct arena *mem)

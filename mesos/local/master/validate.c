@@ -5,17 +5,6 @@
 #include <limits.h>
 #include <math.h>
 
-#define fail validate_fail
-
-bool validate_fail(struct buf *err_text, const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    buf_vaddf(err_text, fmt, ap);
-    va_end(ap);
-    return false;
-}
-
 /* Appends the reason of a nested check, after a prefix. */
 static bool nested(struct buf *err_text, const char *prefix, struct buf *inner)
 {
@@ -29,38 +18,38 @@ static bool nested(struct buf *err_text, const char *prefix, struct buf *inner)
 bool validate_id(const char *id, struct buf *err_text)
 {
     size_t n = strlen(id);
-    if (n == 0) return fail(err_text, "ID must not be empty");
-    if (n > NAME_MAX) return fail(err_text, "ID must not be greater than %d characters", NAME_MAX);
-    if (strcmp(id, ".") == 0 || strcmp(id, "..") == 0) return fail(err_text, "'%s' is disallowed", id);
+    if (n == 0) return buf_fail(err_text, "ID must not be empty");
+    if (n > NAME_MAX) return buf_fail(err_text, "ID must not be greater than %d characters", NAME_MAX);
+    if (strcmp(id, ".") == 0 || strcmp(id, "..") == 0) return buf_fail(err_text, "'%s' is disallowed", id);
     for (const unsigned char *c = (const unsigned char *)id; *c; c++)
         if (*c < 0x20 || *c == 0x7f || *c == '/' || *c == '\\')
-            return fail(err_text, "'%s' contains invalid characters", id);
+            return buf_fail(err_text, "'%s' contains invalid characters", id);
     return true;
 }
 
 static bool role_component(const char *role, const char *part, size_t n, struct buf *err_text)
 {
-    if (n == 1 && part[0] == '.') return fail(err_text, "Role '%s' cannot include '.' as a component", role);
+    if (n == 1 && part[0] == '.') return buf_fail(err_text, "Role '%s' cannot include '.' as a component", role);
     if (n == 2 && part[0] == '.' && part[1] == '.')
-        return fail(err_text, "Role '%s' cannot include '..' as a component", role);
-    if (n == 1 && part[0] == '*') return fail(err_text, "Role '%s' cannot include '*' as a component", role);
+        return buf_fail(err_text, "Role '%s' cannot include '..' as a component", role);
+    if (n == 1 && part[0] == '*') return buf_fail(err_text, "Role '%s' cannot include '*' as a component", role);
     if (part[0] == '-')
-        return fail(err_text, "Role component '%.*s' is invalid because it starts with a dash", (int)n, part);
+        return buf_fail(err_text, "Role component '%.*s' is invalid because it starts with a dash", (int)n, part);
     for (size_t i = 0; i < n; i++)
         if (strchr("\x09\x0a\x0b\x0c\x0d\x20\x7f", part[i]))
-            return fail(err_text, "Role component '%.*s' is invalid because it contains backspace or whitespace",
-                        (int)n, part);
+            return buf_fail(err_text, "Role component '%.*s' is invalid because it contains backspace or whitespace",
+                            (int)n, part);
     return true;
 }
 
-bool validate_role(const char *role, struct buf *err_text)
+static bool validate_role(const char *role, struct buf *err_text)
 {
     size_t n = strlen(role);
     if (strcmp(role, "*") == 0) return true;
-    if (n && role[0] == '/') return fail(err_text, "Role '%s' cannot start with a slash", role);
-    if (n && role[n - 1] == '/') return fail(err_text, "Role '%s' cannot end with a slash", role);
-    if (strstr(role, "//")) return fail(err_text, "Role '%s' cannot contain two adjacent slashes", role);
-    if (!n) return fail(err_text, "Role names cannot be the empty string");
+    if (n && role[0] == '/') return buf_fail(err_text, "Role '%s' cannot start with a slash", role);
+    if (n && role[n - 1] == '/') return buf_fail(err_text, "Role '%s' cannot end with a slash", role);
+    if (strstr(role, "//")) return buf_fail(err_text, "Role '%s' cannot contain two adjacent slashes", role);
+    if (!n) return buf_fail(err_text, "Role names cannot be the empty string");
     for (const char *part = role; part;) {
         const char *slash = strchr(part, '/');
         if (!role_component(role, part, slash ? (size_t)(slash - part) : strlen(part), err_text)) return false;
@@ -74,14 +63,14 @@ bool validate_role(const char *role, struct buf *err_text)
 bool validate_framework_info(const Mesos__FrameworkInfo *info, struct buf *err_text)
 {
     struct buf why = { 0 };
-    if (!info->checkpoint) return fail(err_text, "mesos-local takes only frameworks with checkpoints");
-    if (info->n_roles) return fail(err_text, "mesos-local gives a framework only one role");
+    if (!info->checkpoint) return buf_fail(err_text, "mesos-local takes only frameworks with checkpoints");
+    if (info->n_roles) return buf_fail(err_text, "mesos-local gives a framework only one role");
     if (!validate_role(info->role, &why)) return nested(err_text, "'FrameworkInfo.role' is not a valid role: ", &why);
     if (info->id && info->id->value[0] && !validate_id(info->id->value, err_text)) return false;
     /* The limit is what fits in 64 bits as nanoseconds. NaN passes, as in Mesos. */
     double ns = info->has_failover_timeout ? info->failover_timeout * 1e9 : 0;
     if (ns > (double)INT64_MAX || ns < (double)INT64_MIN)
-        return fail(err_text, "The framework failover_timeout (%g) is invalid", info->failover_timeout);
+        return buf_fail(err_text, "The framework failover_timeout (%g) is invalid", info->failover_timeout);
     return true;
 }
 
@@ -97,22 +86,22 @@ static bool validate_uuid(const uint8_t *p, size_t n)
 
 static bool validate_subscribe(const Mesos__Scheduler__Call *call, struct buf *err_text)
 {
-    if (!call->subscribe) return fail(err_text, "Expecting 'subscribe' to be present");
+    if (!call->subscribe) return buf_fail(err_text, "Expecting 'subscribe' to be present");
     const Mesos__FrameworkID *id = call->subscribe->framework_info->id;
     if (strcmp(id ? id->value : "", call->framework_id ? call->framework_id->value : "") != 0)
-        return fail(err_text, "'framework_id' differs from 'subscribe.framework_info.id'");
+        return buf_fail(err_text, "'framework_id' differs from 'subscribe.framework_info.id'");
     return true;
 }
 
 bool validate_call(const Mesos__Scheduler__Call *call, struct buf *err_text)
 {
-    if (!call->has_type) return fail(err_text, "Expecting 'type' to be present");
+    if (!call->has_type) return buf_fail(err_text, "Expecting 'type' to be present");
     if (call->type == MESOS__SCHEDULER__CALL__TYPE__SUBSCRIBE) return validate_subscribe(call, err_text);
-    if (!call->framework_id) return fail(err_text, "Expecting 'framework_id' to be present");
+    if (!call->framework_id) return buf_fail(err_text, "Expecting 'framework_id' to be present");
     switch (call->type) {
 #define NEEDS(TYPE, field)                                                                                             \
     case MESOS__SCHEDULER__CALL__TYPE__##TYPE:                                                                         \
-        return call->field ? true : fail(err_text, "Expecting '" #field "' to be present")
+        return call->field ? true : buf_fail(err_text, "Expecting '" #field "' to be present")
         NEEDS(ACCEPT, accept);
         NEEDS(DECLINE, decline);
         NEEDS(ACCEPT_INVERSE_OFFERS, accept_inverse_offers);
@@ -120,9 +109,9 @@ bool validate_call(const Mesos__Scheduler__Call *call, struct buf *err_text)
         NEEDS(RECONCILE, reconcile);
 #undef NEEDS
     case MESOS__SCHEDULER__CALL__TYPE__ACKNOWLEDGE:
-        if (!call->acknowledge) return fail(err_text, "Expecting 'acknowledge' to be present");
+        if (!call->acknowledge) return buf_fail(err_text, "Expecting 'acknowledge' to be present");
         if (!validate_uuid(call->acknowledge->uuid.data, call->acknowledge->uuid.len))
-            return fail(err_text, "Not a valid UUID");
+            return buf_fail(err_text, "Not a valid UUID");
         return true;
     default:
         return true;
@@ -135,24 +124,24 @@ static bool validate_value(const Mesos__Resource *r, struct buf *err_text)
 {
     switch (r->type) {
     case MESOS__VALUE__TYPE__SCALAR:
-        if (!r->scalar || r->ranges || r->set) return fail(err_text, "Invalid scalar resource");
+        if (!r->scalar || r->ranges || r->set) return buf_fail(err_text, "Invalid scalar resource");
         if (!isfinite(r->scalar->value) || fabs(r->scalar->value) > 1e15)
-            return fail(err_text, "Invalid scalar resource: value is not a number of use");
+            return buf_fail(err_text, "Invalid scalar resource: value is not a number of use");
         if (r->scalar->value != 0 && res_milli(r->scalar->value) <= 0)
-            return fail(err_text, "Invalid scalar resource: value <= 0");
+            return buf_fail(err_text, "Invalid scalar resource: value <= 0");
         return true;
     case MESOS__VALUE__TYPE__RANGES:
-        if (r->scalar || !r->ranges || r->set) return fail(err_text, "Invalid ranges resource");
+        if (r->scalar || !r->ranges || r->set) return buf_fail(err_text, "Invalid ranges resource");
         for (size_t i = 0; i < r->ranges->n_range; i++) {
             const Mesos__Value__Range *a = r->ranges->range[i];
-            if (a->begin > a->end) return fail(err_text, "Invalid ranges resource: begin > end");
+            if (a->begin > a->end) return buf_fail(err_text, "Invalid ranges resource: begin > end");
             for (size_t j = i + 1; j < r->ranges->n_range; j++)
                 if (a->begin <= r->ranges->range[j]->begin && r->ranges->range[j]->begin <= a->end)
-                    return fail(err_text, "Invalid ranges resource: overlapping ranges");
+                    return buf_fail(err_text, "Invalid ranges resource: overlapping ranges");
         }
         return true;
     default:
-        return fail(err_text, "Unsupported resource type");
+        return buf_fail(err_text, "Unsupported resource type");
     }
 }
 
@@ -161,33 +150,36 @@ static bool validate_reservations(const Mesos__Resource *r, struct buf *err_text
     for (size_t i = 0; i < r->n_reservations; i++) {
         const Mesos__Resource__ReservationInfo *v = r->reservations[i];
         if (!v->has_type)
-            return fail(err_text, "Invalid reservation: 'Resource.ReservationInfo.type' field must be set.");
-        if (!v->role) return fail(err_text, "Invalid reservation: 'Resource.ReservationInfo.role' field must be set.");
+            return buf_fail(err_text, "Invalid reservation: 'Resource.ReservationInfo.type' field must be set.");
+        if (!v->role)
+            return buf_fail(err_text, "Invalid reservation: 'Resource.ReservationInfo.role' field must be set.");
         if (!validate_role(v->role, err_text)) return false;
-        if (strcmp(v->role, "*") == 0) return fail(err_text, "Invalid reservation: role \"*\" cannot be reserved");
+        if (strcmp(v->role, "*") == 0) return buf_fail(err_text, "Invalid reservation: role \"*\" cannot be reserved");
     }
     if (r->n_reservations) return true;
     if (!validate_role(r->role, err_text)) return false;
     if (!r->reservation) return true;
     if (r->reservation->has_type)
-        return fail(err_text, "'Resource.ReservationInfo.type' must not be set for the 'Resource.reservation' field");
+        return buf_fail(err_text,
+                        "'Resource.ReservationInfo.type' must not be set for the 'Resource.reservation' field");
     if (r->reservation->role)
-        return fail(err_text, "'Resource.ReservationInfo.role' must not be set for the 'Resource.reservation' field");
+        return buf_fail(err_text,
+                        "'Resource.ReservationInfo.role' must not be set for the 'Resource.reservation' field");
     if (strcmp(r->role, "*") == 0)
-        return fail(err_text, "Invalid reservation: role \"*\" cannot be dynamically reserved");
+        return buf_fail(err_text, "Invalid reservation: role \"*\" cannot be dynamically reserved");
     return true;
 }
 
 static bool validate_resource(const Mesos__Resource *r, struct buf *err_text)
 {
-    if (!r->name[0]) return fail(err_text, "Empty resource name");
+    if (!r->name[0]) return buf_fail(err_text, "Empty resource name");
     if (!validate_value(r, err_text)) return false;
     if (r->disk && strcmp(r->name, "disk") != 0)
-        return fail(err_text, "DiskInfo should not be set for %s resource", r->name);
+        return buf_fail(err_text, "DiskInfo should not be set for %s resource", r->name);
     if (!validate_reservations(r, err_text)) return false;
-    if (r->shared && strcmp(r->name, "disk") != 0) return fail(err_text, "Resource %s cannot be shared", r->name);
+    if (r->shared && strcmp(r->name, "disk") != 0) return buf_fail(err_text, "Resource %s cannot be shared", r->name);
     if (r->shared && (!r->disk || !r->disk->persistence))
-        return fail(err_text, "Only persistent volumes can be shared");
+        return buf_fail(err_text, "Only persistent volumes can be shared");
     return true;
 }
 
@@ -206,7 +198,8 @@ bool validate_resource_list(Mesos__Resource *const *v, size_t n, struct buf *err
 static bool validate_group_operation(const Mesos__Offer__Operation__LaunchGroup *g, struct buf *err_text)
 {
     if (!g)
-        return fail(err_text, "A LAUNCH_GROUP offer operation must have the Offer.Operation.launch_group field set.");
+        return buf_fail(err_text,
+                        "A LAUNCH_GROUP offer operation must have the Offer.Operation.launch_group field set.");
     for (size_t i = 0; i < g->task_group->n_tasks; i++) {
         const Mesos__TaskInfo *t = g->task_group->tasks[i];
         if (!validate_resource_list(t->resources, t->n_resources, err_text)) return false;
@@ -219,7 +212,8 @@ bool validate_operation(const Mesos__Offer__Operation *op, struct buf *err_text)
     if (op->type == MESOS__OFFER__OPERATION__TYPE__LAUNCH_GROUP)
         return validate_group_operation(op->launch_group, err_text);
     if (op->type != MESOS__OFFER__OPERATION__TYPE__LAUNCH) return true;
-    if (!op->launch) return fail(err_text, "A LAUNCH offer operation must have the Offer.Operation.launch field set.");
+    if (!op->launch)
+        return buf_fail(err_text, "A LAUNCH offer operation must have the Offer.Operation.launch field set.");
     for (size_t i = 0; i < op->launch->n_task_infos; i++) {
         const Mesos__TaskInfo *t = op->launch->task_infos[i];
         if (!validate_resource_list(t->resources, t->n_resources, err_text)) return false;
@@ -235,12 +229,13 @@ static bool validate_special(Mesos__Resource *const *v, size_t n, struct buf *er
     int64_t gpus = 0;
     for (size_t i = 0; i < n; i++)
         if (strcmp(v[i]->name, "gpus") == 0 && v[i]->scalar) gpus += res_milli(v[i]->scalar->value);
-    if (gpus % 1000) return fail(err_text, "Invalid 'gpus' resource: The 'gpus' resource must be an unsigned integer");
+    if (gpus % 1000)
+        return buf_fail(err_text, "Invalid 'gpus' resource: The 'gpus' resource must be an unsigned integer");
     for (size_t i = 0; i < n; i++) {
         const Mesos__Resource__DiskInfo *d = v[i]->disk;
         if (!d || d->persistence) continue;
-        if (d->volume) return fail(err_text, "Invalid DiskInfo: Non-persistent volume not supported");
-        if (!d->source) return fail(err_text, "Invalid DiskInfo: DiskInfo is set but empty");
+        if (d->volume) return buf_fail(err_text, "Invalid DiskInfo: Non-persistent volume not supported");
+        if (!d->source) return buf_fail(err_text, "Invalid DiskInfo: DiskInfo is set but empty");
     }
     return true;
 }
@@ -256,10 +251,11 @@ static bool validate_single_role(Mesos__Resource *const *v, size_t n, const char
     for (size_t i = 1; i < n; i++) {
         const char *first = allocation_role(v[0], offered), *role = allocation_role(v[i], offered);
         if (strcmp(first, role) != 0)
-            return fail(err_text,
-                        "The resources have multiple allocation roles ('%s' and '%s') but only one allocation role is "
-                        "allowed",
-                        role, first);
+            return buf_fail(
+                err_text,
+                "The resources have multiple allocation roles ('%s' and '%s') but only one allocation role is "
+                "allowed",
+                role, first);
     }
     return true;
 }
@@ -269,7 +265,8 @@ static bool validate_not_mixed(Mesos__Resource *const *v, size_t n, struct buf *
     for (size_t i = 0; i < n; i++)
         for (size_t j = 0; j < i; j++)
             if (strcmp(v[i]->name, v[j]->name) == 0 && !v[i]->revocable != !v[j]->revocable)
-                return fail(err_text, "Cannot use both revocable and non-revocable '%s' at the same time", v[i]->name);
+                return buf_fail(err_text, "Cannot use both revocable and non-revocable '%s' at the same time",
+                                v[i]->name);
     return true;
 }
 
@@ -299,18 +296,18 @@ static bool validate_variable(const Mesos__Environment__Variable *v, struct buf 
     switch (v->type) {
     case MESOS__ENVIRONMENT__VARIABLE__TYPE__VALUE:
         if (!v->value)
-            return fail(err_text, "Environment variable '%s' of type 'VALUE' must have a value set", v->name);
+            return buf_fail(err_text, "Environment variable '%s' of type 'VALUE' must have a value set", v->name);
         if (v->secret)
-            return fail(err_text, "Environment variable '%s' of type 'VALUE' must not have a secret set", v->name);
+            return buf_fail(err_text, "Environment variable '%s' of type 'VALUE' must not have a secret set", v->name);
         return true;
     case MESOS__ENVIRONMENT__VARIABLE__TYPE__SECRET:
         if (!v->secret)
-            return fail(err_text, "Environment variable '%s' of type 'SECRET' must have a secret set", v->name);
+            return buf_fail(err_text, "Environment variable '%s' of type 'SECRET' must have a secret set", v->name);
         if (v->value)
-            return fail(err_text, "Environment variable '%s' of type 'SECRET' must not have a value set", v->name);
+            return buf_fail(err_text, "Environment variable '%s' of type 'SECRET' must not have a value set", v->name);
         return true;
     default:
-        return fail(err_text, "Environment variable of type 'UNKNOWN' is not allowed");
+        return buf_fail(err_text, "Environment variable of type 'UNKNOWN' is not allowed");
     }
 }
 
@@ -333,17 +330,17 @@ static bool validate_volume_source(const Mesos__Volume__Source *s, struct buf *e
 {
     switch (s->has_type ? s->type : MESOS__VOLUME__SOURCE__TYPE__UNKNOWN) {
     case MESOS__VOLUME__SOURCE__TYPE__DOCKER_VOLUME:
-        return s->docker_volume || fail(err_text, "'source.docker_volume' is not set for DOCKER_VOLUME volume");
+        return s->docker_volume || buf_fail(err_text, "'source.docker_volume' is not set for DOCKER_VOLUME volume");
     case MESOS__VOLUME__SOURCE__TYPE__HOST_PATH:
-        return s->host_path || fail(err_text, "'source.host_path' is not set for HOST_PATH volume");
+        return s->host_path || buf_fail(err_text, "'source.host_path' is not set for HOST_PATH volume");
     case MESOS__VOLUME__SOURCE__TYPE__SANDBOX_PATH:
-        return s->sandbox_path || fail(err_text, "'source.sandbox_path' is not set for SANDBOX_PATH volume");
+        return s->sandbox_path || buf_fail(err_text, "'source.sandbox_path' is not set for SANDBOX_PATH volume");
     case MESOS__VOLUME__SOURCE__TYPE__SECRET:
-        return s->secret || fail(err_text, "'source.secret' is not set for SECRET volume");
+        return s->secret || buf_fail(err_text, "'source.secret' is not set for SECRET volume");
     case MESOS__VOLUME__SOURCE__TYPE__CSI_VOLUME:
-        return has_field(&s->base, 6) || fail(err_text, "'source.csi_volume' is not set for CSI volume");
+        return has_field(&s->base, 6) || buf_fail(err_text, "'source.csi_volume' is not set for CSI volume");
     default:
-        return fail(err_text, "'source.type' is unknown");
+        return buf_fail(err_text, "'source.type' is unknown");
     }
 }
 
@@ -353,14 +350,15 @@ static bool validate_container(const Mesos__ContainerInfo *c, struct buf *err_te
         const Mesos__Volume *v = c->volumes[i];
         struct buf why = { 0 };
         if (!!v->host_path + !!v->image + !!v->source != 1)
-            return fail(err_text, "Invalid volume: Only one of them should be set: 'host_path', 'image' and 'source'");
+            return buf_fail(err_text,
+                            "Invalid volume: Only one of them should be set: 'host_path', 'image' and 'source'");
         if (v->source && !validate_volume_source(v->source, &why)) return nested(err_text, "Invalid volume: ", &why);
     }
     if (c->type != MESOS__CONTAINER_INFO__TYPE__DOCKER) return true;
-    if (!c->docker) return fail(err_text, "DockerInfo 'docker' is not set for DOCKER typed ContainerInfo");
+    if (!c->docker) return buf_fail(err_text, "DockerInfo 'docker' is not set for DOCKER typed ContainerInfo");
     for (size_t i = 0; i < c->docker->n_parameters; i++)
         if (strcmp(c->docker->parameters[i]->key, "name") == 0)
-            return fail(err_text, "Parameter in DockerInfo must not be 'name'");
+            return buf_fail(err_text, "Parameter in DockerInfo must not be 'name'");
     return true;
 }
 
@@ -379,12 +377,12 @@ static bool validate_executor_info(const Mesos__ExecutorInfo *e, struct buf *err
 {
     struct buf why = { 0 };
     if (e->has_type && e->type == MESOS__EXECUTOR_INFO__TYPE__DEFAULT && e->command)
-        return fail(err_text, "'ExecutorInfo.command' must not be set for 'DEFAULT' executor");
+        return buf_fail(err_text, "'ExecutorInfo.command' must not be set for 'DEFAULT' executor");
     if (e->has_type && e->type == MESOS__EXECUTOR_INFO__TYPE__CUSTOM && !e->command)
-        return fail(err_text, "'ExecutorInfo.command' must be set for 'CUSTOM' executor");
+        return buf_fail(err_text, "'ExecutorInfo.command' must be set for 'CUSTOM' executor");
     if (!validate_id(e->executor_id->value, err_text)) return false;
     if (e->shutdown_grace_period && e->shutdown_grace_period->nanoseconds < 0)
-        return fail(err_text, "ExecutorInfo's 'shutdown_grace_period' must be non-negative");
+        return buf_fail(err_text, "ExecutorInfo's 'shutdown_grace_period' must be non-negative");
     if (e->command && !validate_command(e->command, &why))
         return nested(err_text, "Executor's `CommandInfo` is invalid: ", &why);
     if (e->container && !validate_container(e->container, &why))
@@ -398,17 +396,18 @@ static bool validate_compatible(const struct launch_context *c, const Mesos__Exe
     if (!running.p) return true;
     struct buf mine = { 0 };
     executor_identity(e, c->framework_id, &mine);
-    bool same = str_eq(running, (struct str){ (const char *)mine.data, (uint32_t)mine.len });
+    bool same = str_eq(running, buf_view(&mine));
     buf_release(&mine);
-    return same || fail(err_text, "ExecutorInfo is not compatible with existing ExecutorInfo with same ExecutorID.\n");
+    return same ||
+           buf_fail(err_text, "ExecutorInfo is not compatible with existing ExecutorInfo with same ExecutorID.\n");
 }
 
 bool validate_executor(const struct launch_context *c, const Mesos__ExecutorInfo *e, struct buf *err_text)
 {
     if (!validate_executor_info(e, err_text)) return false;
     if (e->framework_id && strcmp(e->framework_id->value, c->framework_id) != 0)
-        return fail(err_text, "ExecutorInfo has an invalid FrameworkID (Actual: %s vs Expected: %s)",
-                    e->framework_id->value, c->framework_id);
+        return buf_fail(err_text, "ExecutorInfo has an invalid FrameworkID (Actual: %s vs Expected: %s)",
+                        e->framework_id->value, c->framework_id);
     if (!validate_set(e->resources, e->n_resources, c->role, "Executor", "executor", err_text)) return false;
     return validate_compatible(c, e, err_text);
 }
@@ -417,8 +416,8 @@ static bool validate_custom_executor(const struct launch_context *c, const Mesos
 {
     if (!validate_executor(c, e, err_text)) return false;
     if (e->has_type && e->type != MESOS__EXECUTOR_INFO__TYPE__CUSTOM)
-        return fail(err_text, "'ExecutorInfo.type' must be 'CUSTOM'");
-    if (!e->command) return fail(err_text, "'ExecutorInfo.command' must be set");
+        return buf_fail(err_text, "'ExecutorInfo.type' must be 'CUSTOM'");
+    if (!e->command) return buf_fail(err_text, "'ExecutorInfo.command' must be set");
     return true;
 }
 
@@ -429,10 +428,11 @@ static bool validate_task_id(const struct launch_context *c, const Mesos__TaskIn
     const char *id = t->task_id->value;
     if (!validate_id(id, err_text)) return false;
     enum task_known known = c->known(id, c->arg);
-    if (known == TASK_KNOWN) return fail(err_text, "Task has duplicate ID: %s", id);
-    if (known == TASK_KNOWN_UNREACHABLE) return fail(err_text, "Task reuses the ID of an unreachable task: %s", id);
+    if (known == TASK_KNOWN) return buf_fail(err_text, "Task has duplicate ID: %s", id);
+    if (known == TASK_KNOWN_UNREACHABLE) return buf_fail(err_text, "Task reuses the ID of an unreachable task: %s", id);
     if (strcmp(t->slave_id->value, c->agent_id) != 0)
-        return fail(err_text, "Task uses invalid agent %s while agent %s is expected", t->slave_id->value, c->agent_id);
+        return buf_fail(err_text, "Task uses invalid agent %s while agent %s is expected", t->slave_id->value,
+                        c->agent_id);
     return true;
 }
 
@@ -441,10 +441,10 @@ bool validate_task_info(const struct launch_context *c, const Mesos__TaskInfo *t
     struct buf why = { 0 };
     if (!validate_task_id(c, t, err_text)) return false;
     if (t->kill_policy && t->kill_policy->grace_period && t->kill_policy->grace_period->nanoseconds < 0)
-        return fail(err_text, "Task's 'kill_policy.grace_period' must be non-negative");
+        return buf_fail(err_text, "Task's 'kill_policy.grace_period' must be non-negative");
     if (t->max_completion_time && t->max_completion_time->nanoseconds < 0)
-        return fail(err_text, "Task's `max_completion_time` must be non-negative");
-    if (!t->n_resources) return fail(err_text, "Task uses no resources");
+        return buf_fail(err_text, "Task's `max_completion_time` must be non-negative");
+    if (!t->n_resources) return buf_fail(err_text, "Task uses no resources");
     if (!validate_set(t->resources, t->n_resources, c->role, "Task", "task", err_text)) return false;
     if (t->command && !validate_command(t->command, &why))
         return nested(err_text, "Task's `CommandInfo` is invalid: ", &why);
@@ -471,10 +471,11 @@ static bool validate_together(const struct launch_context *c, const Mesos__TaskI
         for (size_t j = 0; ok && j < e->n_resources; j++)
             if (strcmp(t->resources[i]->name, e->resources[j]->name) == 0 &&
                 !t->resources[i]->revocable != !e->resources[j]->revocable)
-                ok = fail(err_text,
-                          "Task and its executor mix revocable and non-revocable resources: Cannot use both revocable "
-                          "and non-revocable '%s' at the same time",
-                          t->resources[i]->name);
+                ok = buf_fail(
+                    err_text,
+                    "Task and its executor mix revocable and non-revocable resources: Cannot use both revocable "
+                    "and non-revocable '%s' at the same time",
+                    t->resources[i]->name);
     res_release(&task);
     res_release(&executor);
     return ok;
@@ -509,9 +510,10 @@ bool validate_launch(const struct launch_context *c, const Mesos__TaskInfo *t, s
 {
     if (!validate_task_info(c, t, err_text)) return false;
     if (!task_info_shares_cgroups(t))
-        return fail(err_text, "Only tasks in a task group may have 'share_cgroups' set to 'false'");
+        return buf_fail(err_text, "Only tasks in a task group may have 'share_cgroups' set to 'false'");
     if (!t->executor == !t->command)
-        return fail(err_text, "Task should have at least one (but not both) of CommandInfo or ExecutorInfo present");
+        return buf_fail(err_text,
+                        "Task should have at least one (but not both) of CommandInfo or ExecutorInfo present");
     if (t->executor && !validate_custom_executor(c, t->executor, err_text)) return false;
     if (t->executor && !validate_together(c, t, err_text)) return false;
     bool new_executor = t->executor && !c->executor(t->executor->executor_id->value, c->arg).p;

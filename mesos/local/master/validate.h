@@ -9,7 +9,6 @@
 
 /* Checks the id of a framework, task or executor. */
 bool validate_id(const char *id, struct buf *err_text);
-bool validate_role(const char *role, struct buf *err_text);
 /* Checks roles, id and failover_timeout. A failed SUBSCRIBE is answered with the reason. */
 bool validate_framework_info(const Mesos__FrameworkInfo *info, struct buf *err_text);
 /* Checks that a call has the parts that its type requires. The master drops a failed call without an answer. */
@@ -47,8 +46,6 @@ bool validate_group(const struct launch_context *c, const Mesos__Offer__Operatio
 bool validate_task_info(const struct launch_context *c, const Mesos__TaskInfo *t, struct buf *err_text);
 bool validate_limits(const struct launch_context *c, const Mesos__TaskInfo *t, struct buf *err_text);
 bool validate_executor(const struct launch_context *c, const Mesos__ExecutorInfo *e, struct buf *err_text);
-/* Appends a reason and returns false. */
-bool validate_fail(struct buf *err_text, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 /* False if a task of a group has limits of its own, and not those of the whole group. */
 bool task_info_shares_cgroups(const Mesos__TaskInfo *t);

@@ -14,15 +14,14 @@ static bool validate_limit(const Mesos__TaskInfo__Limit *limit, const struct res
     const char *name = limit->key ? limit->key : "";
     bool is_cpus = strcmp(name, "cpus") == 0;
     if (!is_cpus && strcmp(name, "mem") != 0)
-        return validate_fail(err_text, "Only cpus and mem may be included in a task's resource limits");
+        return buf_fail(err_text, "Only cpus and mem may be included in a task's resource limits");
 
     int64_t request = res_scalar(requested, name);
     const char *title = is_cpus ? "CPU" : "memory", *word = is_cpus ? "cpu" : "memory";
     if (!request)
-        return validate_fail(err_text, "When a %s limit is specified, a %s request must also be specified", title,
-                             title);
+        return buf_fail(err_text, "When a %s limit is specified, a %s request must also be specified", title, title);
     if (!limit->value || !(limit->value->value >= (double)request / 1000))
-        return validate_fail(err_text, "The %s limit must be greater than or equal to the %s request", word, word);
+        return buf_fail(err_text, "The %s limit must be greater than or equal to the %s request", word, word);
     return true;
 }
 
@@ -49,16 +48,16 @@ static bool validate_member(const struct launch_context *c, const Mesos__TaskGro
     if (!validate_task_info(c, t, err_text)) return false;
     for (size_t i = 0; i < index; i++)
         if (strcmp(group->tasks[i]->task_id->value, t->task_id->value) == 0)
-            return validate_fail(err_text, "Task has duplicate ID: %s", t->task_id->value);
+            return buf_fail(err_text, "Task has duplicate ID: %s", t->task_id->value);
 
     if (t->container && t->container->n_network_infos && t->health_check &&
         (t->health_check->http || t->health_check->tcp))
-        return validate_fail(err_text, "HTTP and TCP health checks are not supported for nested containers not "
-                                       "joining parent's network");
-    if (is_docker(t->container)) return validate_fail(err_text, "Docker ContainerInfo is not supported on the task");
+        return buf_fail(err_text, "HTTP and TCP health checks are not supported for nested containers not "
+                                  "joining parent's network");
+    if (is_docker(t->container)) return buf_fail(err_text, "Docker ContainerInfo is not supported on the task");
     if (t->n_limits && task_info_shares_cgroups(t))
-        return validate_fail(err_text, "Resource limits may only be set for tasks within a task group when the "
-                                       "'share_cgroups' field is set to 'false'.");
+        return buf_fail(err_text, "Resource limits may only be set for tasks within a task group when the "
+                                  "'share_cgroups' field is set to 'false'.");
     return true;
 }
 
@@ -90,21 +89,20 @@ static bool validate_group_executor(const struct launch_context *c, const Mesos_
 {
     const Mesos__ExecutorInfo *e = op->executor;
     /* Only for a LAUNCH does the master fill it in. */
-    if (!e->framework_id) return validate_fail(err_text, "'ExecutorInfo.framework_id' must be set");
+    if (!e->framework_id) return buf_fail(err_text, "'ExecutorInfo.framework_id' must be set");
     if (!validate_executor(c, e, err_text)) return false;
-    if (!e->has_type) return validate_fail(err_text, "'ExecutorInfo.type' must be set");
-    if (e->type == MESOS__EXECUTOR_INFO__TYPE__UNKNOWN) return validate_fail(err_text, "Unknown executor type");
-    if (is_docker(e->container))
-        return validate_fail(err_text, "Docker ContainerInfo is not supported on the executor");
+    if (!e->has_type) return buf_fail(err_text, "'ExecutorInfo.type' must be set");
+    if (e->type == MESOS__EXECUTOR_INFO__TYPE__UNKNOWN) return buf_fail(err_text, "Unknown executor type");
+    if (is_docker(e->container)) return buf_fail(err_text, "Docker ContainerInfo is not supported on the executor");
     if (e->type == MESOS__EXECUTOR_INFO__TYPE__DEFAULT && e->container && e->container->mesos &&
         e->container->mesos->image)
-        return validate_fail(err_text, "'ExecutorInfo.container.mesos.image' must not be set for 'DEFAULT' executor");
+        return buf_fail(err_text, "'ExecutorInfo.container.mesos.image' must not be set for 'DEFAULT' executor");
 
     for (size_t i = 0; i < op->task_group->n_tasks; i++) {
         const Mesos__TaskInfo *t = op->task_group->tasks[i];
         if (t->executor && !same_executor(t->executor, e, c->framework_id))
-            return validate_fail(err_text, "The `ExecutorInfo` of task '%s' is different from executor '%s'",
-                                 t->task_id->value, e->executor_id->value);
+            return buf_fail(err_text, "The `ExecutorInfo` of task '%s' is different from executor '%s'",
+                            t->task_id->value, e->executor_id->value);
     }
     return true;
 }
@@ -115,14 +113,14 @@ static bool validate_minimum(const char *id, const struct res *own, struct buf *
     if (cpus < EXECUTOR_MIN_CPUS) {
         buf_addf(err_text, "Executor '%s' uses less CPUs (", id);
         if (cpus) buf_addf(err_text, "%g", (double)cpus / 1000);
-        return validate_fail(err_text, "%s) than the minimum required (0.01)", cpus ? "" : "None");
+        return buf_fail(err_text, "%s) than the minimum required (0.01)", cpus ? "" : "None");
     }
     if (mem < EXECUTOR_MIN_MEM) {
         buf_addf(err_text, "Executor '%s' uses less memory (", id);
         if (mem) buf_addf(err_text, "%lldMB", (long long)(mem / 1000));
-        return validate_fail(err_text, "%s) than the minimum required (32MB)", mem ? "" : "None");
+        return buf_fail(err_text, "%s) than the minimum required (32MB)", mem ? "" : "None");
     }
-    return res_scalar(own, "disk") > 0 || validate_fail(err_text, "Executor '%s' uses no disk", id);
+    return res_scalar(own, "disk") > 0 || buf_fail(err_text, "Executor '%s' uses no disk", id);
 }
 
 static bool mixes_revocable(const struct res *r, struct buf *err_text)
@@ -154,19 +152,19 @@ static bool add_members(const struct launch_context *c, const Mesos__TaskGroupIn
         res_release(&own);
     }
     if (mixes_revocable(total, err_text)) return false;
-    return !overlap || validate_fail(err_text, "There are overlapping resources in the task group's task resources "
-                                               "and/or executor resources");
+    return !overlap || buf_fail(err_text, "There are overlapping resources in the task group's task resources "
+                                          "and/or executor resources");
 }
 
 static bool validate_cgroups(const Mesos__Offer__Operation__LaunchGroup *op, struct buf *err_text)
 {
     const Mesos__LinuxInfo *own = op->executor->container ? op->executor->container->linux_info : NULL;
     if (own && own->has_share_cgroups && own->share_cgroups)
-        return validate_fail(err_text, "The 'share_cgroups' field cannot be set to 'true' on executor containers");
+        return buf_fail(err_text, "The 'share_cgroups' field cannot be set to 'true' on executor containers");
     for (size_t i = 1; i < op->task_group->n_tasks; i++)
         if (task_info_shares_cgroups(op->task_group->tasks[i]) != task_info_shares_cgroups(op->task_group->tasks[0]))
-            return validate_fail(err_text, "If set, the value of 'share_cgroups' must be the same for all tasks in "
-                                           "each task group and under a single executor");
+            return buf_fail(err_text, "If set, the value of 'share_cgroups' must be the same for all tasks in "
+                                      "each task group and under a single executor");
     return true;
 }
 

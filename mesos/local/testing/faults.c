@@ -90,7 +90,7 @@ static void let_go(struct held *h)
     bool incoming = h->incoming;
     h->name = h->body = (struct buf){ 0 };
     held_free(h);
-    deliver(f, incoming, &peer, (struct str){ (const char *)name.data, (uint32_t)name.len }, body.data, body.len);
+    deliver(f, incoming, &peer, buf_view(&name), body.data, body.len);
     buf_release(&name);
     buf_release(&body);
 }

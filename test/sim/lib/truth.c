@@ -6,6 +6,7 @@
 #include "core/sched/task_fsm.h"
 #include "core/store/config_references.h"
 #include "core/thrift/thrift.h"
+#include "test/lib/store_ops.h"
 #include "test/sim/lib/crons.h"
 #include "test/sim/lib/drains.h"
 #include "test/sim/lib/promises.h"
@@ -70,7 +71,7 @@ static struct job_view look(struct truth *t, unsigned job)
     char name[16];
     struct api_job_key key = key_of(job, name);
     bool busy[TRUTH_IDS_MAX] = { 0 };
-    struct task_list l = store_job_tasks(t->store, &key, &a);
+    struct task_list l = job_tasks(t->store, key, &a);
     for (uint32_t i = 0; i < l.n; i++) {
         const struct task *k = l.v[i];
         view_add(&v, k->id, k->status, k->n_events);

@@ -4,6 +4,7 @@
 #include "core/placement/placement.h"
 #include "core/placement/queue/pending_groups.h"
 #include "test/lib/sched_rig.h"
+#include "test/lib/store_ops.h"
 
 #include "core/base/err.h"
 #include "core/base/rng.h"
@@ -38,7 +39,7 @@ static bool check_job(const struct job *j, void *arg)
 {
     struct census *c = arg;
     struct arena a = { 0 };
-    struct task_list l = store_job_tasks(sched_store(c->r->s), &j->key, &a);
+    struct task_list l = job_tasks(sched_store(c->r->s), j->key, &a);
     uint32_t racks[3] = { 0 }, terminal = 0;
     bool limited = false;
     assert_int_equal(l.n, j->n_tasks);

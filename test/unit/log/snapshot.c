@@ -190,7 +190,7 @@ static void tasks_come_back_in_the_order_of_their_changes(void **state)
     struct entry_decoder d;
     assert_int_equal(entry_decoder_init(&d, (struct str){ (char *)entry.data, (uint32_t)entry.len }, &why), 0);
     assert_int_equal(entry_decoder_state(&d, back, &why), 0);
-    struct task_list l = store_job_tasks(back, &(struct api_job_key){ STR("r"), STR("prod"), STR("j") }, &a);
+    struct task_list l = job_tasks(back, (struct api_job_key){ STR("r"), STR("prod"), STR("j") }, &a);
     assert_int_equal(l.n, 200);
     for (uint32_t i = 0; i < l.n; i++) assert_int_equal(l.v[i]->events[0].timestamp_ms, 1000 + i);
     entry_decoder_release(&d);

@@ -3,6 +3,7 @@
 #include "core/base/limits.h"
 #include "mesos/output/paths.h"
 #include "scripts.gen.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -197,11 +198,6 @@ static bool write_link(const struct engine *e, const char *program)
     return symlink(program, draft.text) == 0 && rename(draft.text, link_path(e).text) == 0;
 }
 
-static void free_handle(uv_handle_t *handle)
-{
-    free(handle);
-}
-
 /* The janitor has a session of its own and is unknown to the guard, so it survives mesos-local. */
 static bool start_janitor(struct engine *e, const char *program)
 {
@@ -215,7 +211,7 @@ static bool start_janitor(struct engine *e, const char *program)
     };
     uv_process_t *process = xmalloc(sizeof(*process));
     int err = uv_spawn(e->loop, process, &o);
-    uv_close((uv_handle_t *)process, free_handle);
+    loop_handle_free(process);
     close(ends[0]);
 
     if (err) close(ends[1]);

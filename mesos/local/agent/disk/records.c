@@ -56,7 +56,7 @@ char *records_begin(const struct run *run)
     append(arena_strf(&a, "%s/runs/%s/tasks/%s/task.info", directory.p, container, task_id(t)), &task);
 
     /* The first task of a group records the executor. */
-    const char *latest = arena_strf(&a, "%s/runs/latest", directory.p).p;
+    const char *latest = arena_textf(&a, "%s/runs/latest", directory.p);
     if (!str_eq(str_c(path_link_name(AT_FDCWD, latest, &a)), str_c(container))) {
         record_executor(run, directory.p, &a);
         unlink(latest);
@@ -70,7 +70,7 @@ char *records_begin(const struct run *run)
 
 const char *records_links_dir(const char *work_dir, struct arena *a)
 {
-    const char *path = arena_strf(a, "%s/output", work_dir).p;
+    const char *path = arena_textf(a, "%s/output", work_dir);
     (void)mkdir(path, 0700);
     return path;
 }
@@ -87,11 +87,11 @@ void records_link_output(const struct run *run)
 
 static void mark_terminated(const char *work_dir, const char *executor, struct arena *a)
 {
-    const char *sentinel = arena_strf(a, "%s/runs/latest/" CHECKPOINT_SENTINEL, executor).p;
+    const char *sentinel = arena_textf(a, "%s/runs/latest/" CHECKPOINT_SENTINEL, executor);
     if (mknod(sentinel, S_IFREG | 0600, 0) != 0) return;
 
     /* As on an agent, the age of a sandbox counts from now. */
-    const char *sandboxes = arena_strf(a, "%s%s", work_dir, executor + strlen(work_dir) + strlen("/meta")).p;
+    const char *sandboxes = arena_textf(a, "%s%s", work_dir, executor + strlen(work_dir) + strlen("/meta"));
     (void)utimensat(AT_FDCWD, sandboxes, NULL, 0);
 }
 

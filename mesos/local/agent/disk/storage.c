@@ -93,9 +93,9 @@ bool storage_add_options(const struct run *run, struct words *options)
     for (size_t i = 0; ok && c && i < c->n_volumes; i++) {
         const Mesos__Volume *v = c->volumes[i];
         if (!is_host_path(v)) continue;
-        const char *target = arena_strf(&a, "/" STORAGE_ROOT "/%s", v->container_path).p;
+        const char *target = arena_textf(&a, "/" STORAGE_ROOT "/%s", v->container_path);
         words_addf(options, "--volume=%s:%s:%s", v->host_path, target, mode_of(v));
-        ok = symlink(target, arena_strf(&a, "%s/%s", run->sandbox.path, v->container_path).p) == 0;
+        ok = symlink(target, arena_textf(&a, "%s/%s", run->sandbox.path, v->container_path)) == 0;
     }
     arena_release(&a);
     return ok;

@@ -204,7 +204,7 @@ static void add_old_sandboxes(struct search *s)
     for (size_t i = 0; i < found.gl_pathc; i++) {
         struct stat st;
         const char *sandboxes = found.gl_pathv[i];
-        const char *records = arena_strf(&a, "%s/meta%s", work_dir, sandboxes + strlen(work_dir)).p;
+        const char *records = arena_textf(&a, "%s/meta%s", work_dir, sandboxes + strlen(work_dir));
         if (lstat(sandboxes, &st) == 0 && !words_have(&s->running, records))
             list[n++] = (struct terminated){ sandboxes, records, (int64_t)(s->began - st.st_mtime) * 1000 };
     }

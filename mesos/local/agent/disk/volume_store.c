@@ -109,7 +109,7 @@ const volume_list *volume_store_recover(const struct volume_store *s, uint32_t a
 
 static bool replace_file(const char *path, const struct buf *content, struct arena *a)
 {
-    struct file_draft draft = file_draft_open(arena_strf(a, "%s.new", path).p, O_TRUNC, 0666);
+    struct file_draft draft = file_draft_open(arena_textf(a, "%s.new", path), O_TRUNC, 0666);
     file_draft_add(&draft, content->data, content->len);
     errno = file_draft_publish(&draft, path, DURABLE_CONTENT);
     return errno == 0;

@@ -17,7 +17,7 @@ enum { OPEN_DIRECTORIES = 16 };
 
 char *volumes_path(const char *work_dir, uint32_t agent, const char *name, struct arena *a)
 {
-    return (char *)arena_strf(a, "%s/volumes/%u/%s", work_dir, agent, name).p;
+    return (char *)arena_textf(a, "%s/volumes/%u/%s", work_dir, agent, name);
 }
 
 /* NULL for a resource that is no volume. The master has checked the role and the id. */
@@ -25,17 +25,17 @@ static char *volume_path(const char *work_dir, uint32_t agent, const Mesos__Reso
 {
     if (!r->disk || !r->disk->persistence) return NULL;
     const char *role = r->n_reservations ? r->reservations[r->n_reservations - 1]->role : r->role;
-    return volumes_path(work_dir, agent, arena_strf(a, "roles/%s/%s", role, r->disk->persistence->id).p, a);
+    return volumes_path(work_dir, agent, arena_textf(a, "roles/%s/%s", role, r->disk->persistence->id), a);
 }
 
 static char *sealed_path(const char *work_dir, uint32_t agent, const Mesos__Resource *r, struct arena *a)
 {
-    return volumes_path(work_dir, agent, arena_strf(a, "sealed/%s", r->disk->persistence->id).p, a);
+    return volumes_path(work_dir, agent, arena_textf(a, "sealed/%s", r->disk->persistence->id), a);
 }
 
 static char *mounted_path(const char *work_dir, uint32_t agent, const Mesos__Resource *r, struct arena *a)
 {
-    return volumes_path(work_dir, agent, arena_strf(a, "mounted/%s", r->disk->persistence->id).p, a);
+    return volumes_path(work_dir, agent, arena_textf(a, "mounted/%s", r->disk->persistence->id), a);
 }
 
 static bool is_volume(const Mesos__Resource *r)
@@ -63,9 +63,9 @@ bool volumes_move_to_trash(const char *work_dir, uint32_t agent, const Mesos__Re
     struct arena a = { 0 };
     char *bin = volumes_path(work_dir, agent, "deleted-XXXXXX", &a);
     bool ok = mkdtemp(bin) &&
-              move_if_present(sealed_path(work_dir, agent, volume, &a), arena_strf(&a, "%s/sealed", bin).p) &&
-              move_if_present(volume_path(work_dir, agent, volume, &a), arena_strf(&a, "%s/open", bin).p) &&
-              rename(bin, arena_strf(&a, "%s.trash", bin).p) == 0;
+              move_if_present(sealed_path(work_dir, agent, volume, &a), arena_textf(&a, "%s/sealed", bin)) &&
+              move_if_present(volume_path(work_dir, agent, volume, &a), arena_textf(&a, "%s/open", bin)) &&
+              rename(bin, arena_textf(&a, "%s.trash", bin)) == 0;
     if (ok) (void)rmdir(mounted_path(work_dir, agent, volume, &a));
     arena_release(&a);
     return ok;
@@ -313,7 +313,7 @@ static bool add_to_sandbox(const struct run *run, const char *name, const char *
     /* An engine creates the mount point itself. */
     if (task_info_image(run->info)) return true;
 
-    const char *path = arena_strf(a, "%s/%s", run->sandbox.path, name).p;
+    const char *path = arena_textf(a, "%s/%s", run->sandbox.path, name);
     if (run->confinement.is_isolated) return mkdir(path, 0555) == 0;
     return symlink(directory, path) == 0;
 }

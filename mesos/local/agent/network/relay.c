@@ -2,6 +2,7 @@
 
 #include "core/base/buf.h"
 #include "net/addr.h"
+#include "net/handles.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -66,15 +67,10 @@ static struct watched *watch(uv_loop_t *loop, int fd, void *owner)
     return w;
 }
 
-static void free_watched(uv_handle_t *handle)
-{
-    free(handle);
-}
-
 static void close_watched(struct watched *w)
 {
     if (!w) return;
-    uv_close((uv_handle_t *)&w->poll, free_watched);
+    loop_handle_free(&w->poll);
     close(w->fd);
 }
 

@@ -190,7 +190,7 @@ static bool write_config(const struct sandbox *s, struct str logins, struct aren
 {
     char *directory = sandbox_private_directory(s);
     if (!directory) return false;
-    int fd = open(arena_strf(a, "%s/config.json", directory).p, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    int fd = open(arena_textf(a, "%s/config.json", directory), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     free(directory);
     if (fd < 0) return false;
 

@@ -186,7 +186,7 @@ static void list_entry(const char *work_dir, int fd, const char *path, const cha
     }
 
     buf_adds(out, first ? "{\"path\":" : ",{\"path\":");
-    text_json_string(out, (struct str){ (const char *)full.data, (uint32_t)full.len }, false);
+    text_json_string(out, buf_view(&full), false);
     buf_addf(out, ",\"size\":%lld,\"mtime\":%lld,\"mode\":\"%c", (long long)st.st_size, (long long)st.st_mtime,
              S_ISDIR(st.st_mode) ? 'd' : '-');
     for (int i = 0; i < 9; i++) buf_addc(out, st.st_mode & 0400u >> i ? "rwx"[i % 3] : '-');
