@@ -3,7 +3,6 @@
 #include "core/base/alloc.h"
 #include "core/base/buf.h"
 #include "core/base/err.h"
-#include "net/handles.h"
 
 #include <stdlib.h>
 
@@ -49,15 +48,22 @@ bool zk_path_is_valid(const char *path)
 void zk_follower_open(struct zk_follower *f, const char *path)
 {
     f->path = xstrdup(path);
-    f->retry = loop_timer_new(zk_loop(f->session), f);
+    f->retry = xmalloc(sizeof(*f->retry));
+    uv_timer_init(zk_loop(f->session), f->retry);
+    f->retry->data = f;
     f->listener = zk_listen(f->session, on_session, f);
     if (zk_connected(f->session)) f->resume(f);
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+    free(h);
 }
 
 void zk_follower_close(struct zk_follower *f)
 {
     zk_forget(f->session, f);
     zk_unlisten(f->listener);
-    loop_handle_free(f->retry);
+    uv_close((uv_handle_t *)f->retry, on_timer_closed);
     free(f->path);
 }

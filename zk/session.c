@@ -1,6 +1,5 @@
 #include "core/base/logline.h"
 #include "zk/session_internal.h"
-#include "net/handles.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -177,11 +176,16 @@ static uint64_t share_of_timeout_ms(const struct zk_session *z)
 
 /* ---- the client on the loop ---- */
 
+static void free_poll(uv_handle_t *h)
+{
+    free(h);
+}
+
 static void drop_poll(struct zk_session *z)
 {
     if (!z->poll) return;
     uv_poll_stop(z->poll);
-    loop_handle_free(z->poll);
+    uv_close((uv_handle_t *)z->poll, free_poll);
     z->poll = NULL;
     z->poll_fd = -1;
 }

@@ -33,7 +33,7 @@ enum image_part {
 struct image {
     /* Everything except the tasks, as a Snapshot with its timestamp, framework id and build properties. */
     struct api_snapshot rest;
-    /* The tasks, in the order of store_each_task(). */
+    /* The tasks, in the order in which they were first stored. */
     const struct task *const *tasks;
     uint32_t n;
     /* Changes of hosts, and of what is neither host nor task, so far. Equal numbers in two images of a store mean that
@@ -59,7 +59,7 @@ const void *image_next_row(const struct image *i, enum image_part part, uint32_t
 const struct task *image_next_task(const struct image *i, uint32_t *at);
 /* Sets `tasks` and `n`, unless they are set. For the image's only reader, on any thread. */
 void image_list_tasks(struct image *i);
-/* As store_query(), but only the first `max` results, always in the order of store_each_task(). */
+/* As store_query(), but only the first `max` results, always in the order in which they were first stored. */
 struct task_list image_query(const struct image *image, const struct api_task_query *q, uint32_t max, struct arena *a);
 /* As store_updates(). */
 struct update_list image_updates(const struct image *image, const struct api_job_update_query *q, struct arena *a);

@@ -145,15 +145,13 @@ uint32_t store_task_changes(const struct store *s);
 /* Roughly what tasks, cron templates and job updates take in a snapshot before it is compressed. */
 size_t store_bytes(const struct store *s);
 uint32_t store_status_count(const struct store *s, enum api_schedule_status status);
-/* In the order in which the tasks were first stored. */
-void store_each_task(const struct store *s, bool (*fn)(const struct task *t, void *arg), void *arg);
 
 struct task_list {
     const struct task **v;
     uint32_t n;
 };
 /* The tasks that match all criteria of q, in a. q must be in storage form. The caller applies offset and limit; if one
- * of them is set, the tasks are in the order of store_each_task(), so that pages fit together. */
+ * of them is set, the tasks are in the order in which they were first stored, so that pages fit together. */
 struct task_list store_query(const struct store *s, const struct api_task_query *q, struct arena *a);
 /* The same, unless that means looking at more than `max_looks` tasks or jobs: then it returns false. */
 bool store_query_within(const struct store *s, const struct api_task_query *q, uint32_t max_looks,

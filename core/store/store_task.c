@@ -395,12 +395,6 @@ uint32_t store_host_active(const struct store *s, struct str hostname)
     return known.p ? intern_of(known)->by_host.n : 0;
 }
 
-void store_each_task(const struct store *s, bool (*fn)(const struct task *t, void *arg), void *arg)
-{
-    for (uint32_t i = 0; i < s->versions.n; i++)
-        if (version_at(&s->versions.tasks, i) && !fn(version_at(&s->versions.tasks, i), arg)) return;
-}
-
 struct config *store_intern_config(struct store *s, const struct api_task_config *api)
 {
     struct config *c = config_intern(&s->configs, api);

@@ -7,6 +7,7 @@
 #include "log/log.h"
 #include "log/stream.h"
 #include "test/bench/lib/measure.h"
+#include "test/lib/each_task.h"
 
 #include <stdio.h>
 #include <stdlib.h>

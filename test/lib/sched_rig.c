@@ -8,6 +8,7 @@
 #include "core/store/task.h"
 #include "test/lib/whole_snapshot.h"
 #include "test/lib/work.h"
+#include "test/lib/each_task.h"
 
 #include <assert.h>
 #include <setjmp.h>

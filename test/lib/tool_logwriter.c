@@ -6,6 +6,7 @@
 #include "core/store/store.h"
 #include "log/log.h"
 #include "log/stream.h"
+#include "test/lib/each_task.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -6,6 +6,7 @@
 #include "core/store/store_impl.h"
 #include "test/lib/random_value.h"
 #include "test/lib/store_ops.h"
+#include "test/lib/each_task.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -7,6 +7,7 @@
 #include "core/store/task.h"
 #include "test/lib/store_ops.h"
 #include "test/lib/whole_snapshot.h"
+#include "test/lib/each_task.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,6 +5,7 @@
 #include "core/thrift/job_key.h"
 #include "test/lib/random_value.h"
 #include "test/lib/whole_snapshot.h"
+#include "test/lib/each_task.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

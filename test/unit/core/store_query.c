@@ -3,6 +3,7 @@
 #include "core/store/image.h"
 #include "core/store/store_impl.h"
 #include "test/lib/random_value.h"
+#include "test/lib/each_task.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
