@@ -26,6 +26,8 @@
 #include "core/update/request.h"
 #include "core/update/update.h"
 
+#include <assert.h>
+
 static bool stays_at_zero(const struct deployment *d, struct command *c)
 {
     if (!d->request->stays_at_zero || !d->job->task_config->is_service || d->config->is_per_agent) return false;
@@ -432,6 +434,7 @@ void deployment_apply(struct command *c, const struct api_deploy_request *reques
 {
     struct deployment d;
     if (!deployment_init(&d, c, request, terms)) return;
+    assert(d.job);
 
     /* The result is set first, because a large creation responds in a later step. */
     struct api_apply_job_result *result = ARENA_NEW(c->a, struct api_apply_job_result);

@@ -29,7 +29,7 @@ struct sched *sched_new(const struct sched_config *c, struct stats *stats)
     size_t n_listeners = 0;
     for (const struct sched_feature *const *m = sched_features; *m; m++) {
         if ((*m)->on_task_changed) s->changes.listeners[n_listeners++] = *m;
-        assert(n_listeners < sizeof(s->changes.listeners) / sizeof(*s->changes.listeners));
+        assert(n_listeners < sizeof(s->changes.listeners) / sizeof(const struct sched_feature *));
         if ((*m)->state.size) *state_of(s, *m) = xcalloc(1, (*m)->state.size);
         if ((*m)->init) (*m)->init(s);
     }

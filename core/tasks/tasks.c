@@ -203,7 +203,6 @@ static void enter(struct sched *s, struct api_scheduled_task *d, enum api_schedu
     enum task_change legal = task_fsm(API_SCHEDULE_STATUS_INIT, to, &(struct task_facts){ 0 }, &actions);
     assert(legal == TASK_CHANGED);
     assert(actions == TASK_SAVE);
-    (void)legal;
     draft_move(s, d, to, message, facts);
     const struct task *t = step_save_task(&s->step, d);
     log_transition(t->id, "INIT", to, cause, message);
@@ -462,7 +461,6 @@ const struct task *task_assign(struct sched *s, const struct task *t, struct str
     enum task_change legal = task_fsm(t->status, API_SCHEDULE_STATUS_ASSIGNED, &facts, &actions);
     assert(legal == TASK_CHANGED);
     assert(actions == TASK_SAVE);
-    (void)legal;
     enum api_schedule_status from = t->status;
     struct api_scheduled_task *d = draft_of(s, t);
     struct api_assigned_task *at = d->assigned_task;

@@ -131,7 +131,9 @@ CORE_BUGS = {
     ),
     "checksum-ignored": ("causes", "data", (TRANSFER, {"sender->stream_sum != receiver->stream_sum": "false"})),
     "volume-not-switched": ("causes", "data", (TRANSFER, {"volume_put_first(s, target);": ""})),
-    "revert-ignores-order": ("releases", "database", (ORDER, {"if (job_is_data_service(p->s, j->key)) return true;": ""})),
+    "revert-ignores-order": (
+        "releases", "database", (ORDER, {"if (job_is_data_service(p->s, j->key)) return true;": ""}),
+    ),
     "leavers-always-stop-last": ("releases", "room", (ORDER, {"make_room(p, j, wave);": ""})),
     "database-left-on-old-version": (
         "releases", "data", ("core/release/backward.c", {"if (!may_resume(s, x, j))": "if (true)"}),

@@ -35,11 +35,6 @@ void site_free(struct site *s)
     free(s);
 }
 
-static bool is(struct str s, const char *word)
-{
-    return str_eq(s, str_c(word));
-}
-
 static bool cut_prefix(struct str *s, const char *prefix)
 {
     if (!str_has_prefix(*s, prefix)) return false;
@@ -53,7 +48,7 @@ static void answer_methods(struct site *s, struct http_request *r, const char *a
     struct http_header headers[CORS_HEADERS + 1];
     uint32_t n = calls_cors_headers(s->c.calls, headers);
     headers[n++] = (struct http_header){ STR("Allow"), str_c(allow) };
-    bool asked = is(r->method, "OPTIONS");
+    bool asked = str_eq(r->method, STR("OPTIONS"));
     const char *text = asked ? allow : "Method Not Allowed\n";
     http_respond(r, asked ? 200 : 405, TYPE_TEXT, headers, n, text, strlen(text));
 }
@@ -68,7 +63,7 @@ static bool only_reads(struct str method)
 /* False: the path is not one of the RPC. */
 static bool serve_rpc(struct site *s, struct http_request *r, struct str path, struct str user)
 {
-    bool thrift = is(path, "/api");
+    bool thrift = str_eq(path, STR("/api"));
     enum rpc_form form = thrift ? RPC_TJSON : RPC_V1;
     if (!thrift && !cut_prefix(&path, "/api/v1/")) {
         if (!cut_prefix(&path, "/apibeta/")) return false;
@@ -77,7 +72,8 @@ static bool serve_rpc(struct site *s, struct http_request *r, struct str path, s
     if (path.n == 0) return false;
     /* Aurora also runs a GET of /api as a call. Without a body the answer is an error. */
     bool may_get = thrift || (form == RPC_V1 && only_reads(path));
-    if (is(r->method, "POST") || (may_get && (is(r->method, "GET") || is(r->method, "HEAD"))))
+    if (str_eq(r->method, STR("POST")) ||
+        (may_get && (str_eq(r->method, STR("GET")) || str_eq(r->method, STR("HEAD")))))
         calls_serve(s->c.calls, r, form, path, user);
     else
         answer_methods(s, r, may_get ? "GET, HEAD, POST, OPTIONS" : "POST, OPTIONS");
@@ -133,7 +129,7 @@ static struct exchange *new_redirection(struct page *p)
 static bool allows(const struct route *route, struct str method)
 {
     for (struct str rest = str_c(route->methods); rest.n;)
-        if (str_eq(str_trim(str_cut(&rest, ',')), method)) return !is(method, "OPTIONS");
+        if (str_eq(str_trim(str_cut(&rest, ',')), method)) return !str_eq(method, STR("OPTIONS"));
     return false;
 }
 
@@ -147,7 +143,7 @@ struct visit {
 
 static bool is_change(const struct http_request *r, const struct route *route)
 {
-    return is(r->method, "POST") && !(route->traits & READ_ONLY);
+    return str_eq(r->method, STR("POST")) && !(route->traits & READ_ONLY);
 }
 
 void page_record(struct site *s, const struct http_request *r, struct str user, const char *path, int status)
@@ -326,7 +322,7 @@ bool site_continue(struct site *s)
 bool site_is_health_check(const struct http_request *r)
 {
     for (const struct route *route = endpoint_routes; route < endpoint_routes + endpoint_n_routes; route++)
-        if ((route->traits & HEALTH_CHECK) && is(r->path, route->path)) return true;
+        if ((route->traits & HEALTH_CHECK) && str_eq(r->path, str_c(route->path))) return true;
     return false;
 }
 

@@ -9,6 +9,7 @@
 #include "core/base/limits.h"
 #include "core/thrift/job_key.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 enum {
@@ -217,7 +218,9 @@ static enum status show_outcome(const struct cluster *c, const struct api_releas
 static enum status take_release(const struct api_response *r, const struct api_release_result **ret)
 {
     *ret = r->result ? r->result->release_result : NULL;
-    return *ret && (*ret)->release && (*ret)->release->application ? STATUS_OK : fail_without_result();
+    enum status st = *ret && (*ret)->release && (*ret)->release->application ? STATUS_OK : fail_without_result();
+    assert(st || (*ret && (*ret)->release));
+    return st;
 }
 
 enum status release_call(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,

@@ -243,7 +243,7 @@ static bool wait_is_worth_a_line(const struct api_job_status_result *s)
 
     struct str cause = s->update_waiting_for.n ? s->update_waiting_for : s->summary;
     if (!str_eq(cause, str_c(buf_cstr(&progress.wait)))) {
-        buf_set(&progress.wait, cause);
+        buf_set(&progress.wait, cause.p ? cause : STR(""));
         progress.wait_ms = client_now_ms();
     }
     int64_t waited_ms = client_real_time(client_now_ms() - progress.wait_ms);

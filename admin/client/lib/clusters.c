@@ -33,7 +33,7 @@ static struct cluster *cluster_named(const char *name)
 {
     struct cluster *c = lookup(name);
     if (c) return c;
-    clusters.v = client_grow(clusters.v, clusters.n, sizeof(*clusters.v));
+    clusters.v = client_grow(clusters.v, clusters.n, sizeof(struct cluster *));
     c = ARENA_NEW(&client.arena, struct cluster);
     c->name = arena_str(&client.arena, str_c(name)).p;
     clusters.v[clusters.n++] = c;

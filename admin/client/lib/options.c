@@ -86,7 +86,7 @@ static void collect_argument(const struct option *o, void *arg)
 {
     struct option_list *l = arg;
     if (!option_is_argument(o)) return;
-    l->v = client_grow(l->v, l->n, sizeof(*l->v));
+    l->v = client_grow(l->v, l->n, sizeof(const struct option *));
     l->v[l->n++] = o;
 }
 

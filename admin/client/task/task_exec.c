@@ -119,16 +119,16 @@ static void on_line(struct session *s, struct str line)
 {
     struct arena a = { 0 };
     const struct node *object = node_read(arena_str(&a, line), &a);
-    struct str name = object && object->first ? object->first->name : STR("");
+    const struct node *field = object ? object->first : NULL;
 
-    if (str_eq(name, STR("session"))) {
+    if (field && str_eq(field->name, STR("session"))) {
         s->has_begun = true;
         if (s->has_terminal && !o.no_stdin) make_terminal_raw();
-        exec_sender_begin(&s->sender, object->first->string);
-    } else if (is_listed(name, "stdout stderr")) {
-        on_data(s, object->first, &a);
-    } else if (is_listed(name, "exit signal error")) {
-        on_last_line(s, object->first, line);
+        exec_sender_begin(&s->sender, field->string);
+    } else if (field && is_listed(field->name, "stdout stderr")) {
+        on_data(s, field, &a);
+    } else if (field && is_listed(field->name, "exit signal error")) {
+        on_last_line(s, field, line);
     }
     arena_release(&a);
 }

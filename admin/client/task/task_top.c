@@ -71,7 +71,7 @@ static enum status take_sample(const struct measured_job *job, struct sample *s)
 
         for (const struct node *entry = member_first(page.root, "instances"); entry; entry = entry->next) {
             if (next_wanted(number_of(entry, "instance")) != number_of(entry, "instance")) continue;
-            s->v = client_grow(s->v, s->n, sizeof(*s->v));
+            s->v = client_grow(s->v, s->n, sizeof(const struct node *));
             s->v[s->n++] = entry;
             shows_data |= node_member(entry, "dataSizeMb") != NULL;
         }

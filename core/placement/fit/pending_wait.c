@@ -171,6 +171,8 @@ void pending_wait_on_added(struct sched *s, struct pending_task *p)
 
 void pending_waits_release(struct sched *s)
 {
-    struct map *handovers = &s->placement->pending.handovers;
-    while (handovers->first) free_wait(s, (struct pending_wait *)handovers->first);
+    for (struct map_link *l = s->placement->pending.handovers.first, *next; l; l = next) {
+        next = l->next;
+        free_wait(s, (struct pending_wait *)l);
+    }
 }
