@@ -353,7 +353,7 @@ static int listen_one(struct app *a, enum flag_id flag, struct tls *tls, struct 
         .arg = a->site,
     };
 
-    /* Listen on -ip, or on all addresses. The IPv6 address takes IPv4 connections, too, but a machine may not have it. */
+    /* Listen on -ip, or on all addresses. The IPv6 address takes IPv4 connections too, but a machine may lack it. */
     const char *ip = flag_text(a->flags, FLAG_ip);
     uint16_t port = (uint16_t)flag_int(a->flags, flag);
     int err = http_server_open(a->loop, &c, ip ? ip : "::", port, ret);

@@ -142,9 +142,9 @@ static enum status report_change(const char *done, const struct api_replica_grou
 
 /* ---- add ---- */
 
-/* Gives the newcomer a vote; with `old_id`, in place of that voter. A process that has just been restarted with an empty
- * directory is still listed with its former id for a moment. So a rejection is final only if the name still has the same
- * id. */
+/* Gives the newcomer a vote; with `old_id`, in place of that voter. A process that has just been restarted with an
+ * empty directory is still listed with its former id for a moment. So a rejection is final only if the name still has
+ * the same id. */
 static enum status admit_newcomer(const uint32_t *old_id)
 {
     const struct api_replica_group *before;

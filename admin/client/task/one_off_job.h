@@ -16,7 +16,8 @@ struct one_off {
 enum status one_off_write_file(struct cluster *c, const struct one_off *job, struct str *ret);
 
 /* Starts the keeper, a process in a session of its own that creates the job. When this process exits, in whatever way,
- * the keeper kills the job and forgets it. Since it does both, they cannot overtake each other. keeper_await() has it do so now. */
+ * the keeper kills the job and forgets it. Since it does both, they cannot overtake each other. keeper_await() has it
+ * do so now. */
 enum status one_off_create(struct cluster *c, const struct one_off *job, struct str file);
 
 #endif
