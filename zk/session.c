@@ -51,6 +51,11 @@ static void sweep_listeners(struct zk_session *z)
     }
 }
 
+static uint32_t zk_session_timeout_ms(const struct zk_session *z)
+{
+    return z->negotiated_ms ? z->negotiated_ms : z->timeout_ms;
+}
+
 static void tell(struct zk_session *z, enum zk_event ev)
 {
     static const int state_of[] = {
@@ -95,11 +100,6 @@ uv_loop_t *zk_loop(const struct zk_session *z)
 int64_t zk_session_id(const struct zk_session *z)
 {
     return z->id;
-}
-
-uint32_t zk_session_timeout_ms(const struct zk_session *z)
-{
-    return z->negotiated_ms ? z->negotiated_ms : z->timeout_ms;
 }
 
 /* ---- signs of life ---- */

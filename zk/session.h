@@ -49,8 +49,7 @@ void zk_unlisten(struct zk_listener *l);
 
 bool zk_connected(const struct zk_session *z);
 uv_loop_t *zk_loop(const struct zk_session *z);
-int64_t zk_session_id(const struct zk_session *z);          /* 0 before the first connection */
-uint32_t zk_session_timeout_ms(const struct zk_session *z); /* as negotiated, or as requested before that */
+int64_t zk_session_id(const struct zk_session *z); /* 0 before the first connection */
 
 /* How long the session is certain to last, even if no server answers any more: the rest of its timeout from the
  * sending of the last request that was answered, by the loop's time. 0 without a session. */
