@@ -100,6 +100,12 @@ class SecretsPageTest(unittest.TestCase):
         self.run_command_of_dialog()
         b.open(PAGE, "1 of 1 secret")
         b.press("Delete")
+
+        # The response is slower than the dialog's next dry run, which would find no secret.
+        b.js("""const real = window.fetch;
+                const late = response => new Promise(go => setTimeout(go, 3000, response));
+                const deletes = url => /deleteSecret(?!.dryRun)/.test(url);
+                window.fetch = (url, ...more) => deletes(url) ? real(url, ...more).then(late) : real(url, ...more)""")
         b.press("Delete the secret")
         b.wait("No secret is stored")
         self.assertEqual((self.stored(), b.errors()), ({}, []))

@@ -1,4 +1,5 @@
 // The scheduler's plan of a call. The types follow api.thrift. No page works out for itself what a call will do.
+import { useRef } from "react";
 import { callFull } from "./api.js";
 import { useFollowing, useRead } from "./live.js";
 
@@ -38,8 +39,11 @@ export const hasStep = (plan: CallPlan | undefined, ...kinds: PlanStep["kind"][]
 /** Follows the dry run of the call, unless `args` is null. It has no outcome until the scheduler has seen these `args`. */
 export function usePlan(method: string, args: object | null) {
     const key = JSON.stringify([method, args]);
+    // A dry run beside or after the call would be rejected for what the call itself has done.
+    const confirmed = useRef<Outcome | null>(null);
     const ask = async (): Promise<Outcome> => {
         if (!args) return { key };
+        if (confirmed.current?.key === key) return confirmed.current;
         try {
             const { plan, details } = await callFull(`${method}?dryRun`, args);
             return { key, plan: plan ?? { steps: [], omitted: 0, consent: "" }, warnings: warningsOf(details) };
@@ -53,9 +57,11 @@ export function usePlan(method: string, args: object | null) {
 
     /** Makes the call. `extra` are arguments that do not change its plan. */
     const run = async (extra: object = {}) => {
+        confirmed.current = outcome;
         try {
             return await callFull(withConsent(method, plan?.consent ? plan : undefined), { ...args, ...extra });
         } catch (error) {
+            confirmed.current = null;
             read.reloadNow();
             throw error;
         }
