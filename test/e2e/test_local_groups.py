@@ -108,7 +108,7 @@ class Groups(Launches):
         shared = {"type": "MESOS", "volumes": [SHARED]}
         self.launch_group(
             task("a", "echo hello >shared/file", container=shared),
-            task("b", "until cat shared/file; do sleep 0.05; done; exec sleep 1000", container=shared),
+            task("b", "until grep . shared/file; do sleep 0.05; done; exec sleep 1000", container=shared),
         )
         self.assertEqual(self.end("a")[0], "TASK_FINISHED")
         path = f"/frameworks/{self.s.framework_id}/executors/e/runs/latest/tasks/b/stdout"
