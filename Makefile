@@ -231,8 +231,8 @@ $(B)/aurora_admin: $(B)/aurora
 # ---- tests: a unit test is linked with the modules that the module in its path may use ----
 $(TESTLIB): $(TESTLIB_SRC:%.c=$(OBJ)/%.o)
 	@$(archive)
-# There are hundreds of these programs, and gold links them faster.
-UNIT_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
+# There are hundreds of these programs, and mold links them faster.
+UNIT_LINKER := $(if $(shell command -v mold),-fuse-ld=mold)
 define unit_rule
 $(B)/test/$(call unit_name,$(1)): $(1:%.c=$(OBJ)/%.o) $(TESTLIB) $(foreach r,$(MODULES),$(call lib,$(r))) $(LLHTTP_ARCHIVE)
 	@mkdir -p $$(@D)
@@ -422,7 +422,7 @@ PKGS_BUILD := gcc make libc6-dev pkgconf libuv1-dev $(PKG_LLHTTP) libprotobuf-c-
     libzstd-dev $(PKG_CURL) libldns-dev libarchive-dev libsqlite3-dev libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
 # The simulations and the first releases cannot link with ZooKeeper's runtime library alone, as the programs can (libraries.mk).
 PKGS_QUICK := $(PKGS_BUILD) libcmocka-dev libzookeeper-st-dev zookeeper default-jre-headless bsh libcurator-recipes-java \
-    python3-thrift python3-kazoo python3-jsonschema openapi-specification git libfaketime iproute2 nftables
+    python3-thrift python3-kazoo python3-jsonschema openapi-specification git libfaketime iproute2 nftables mold
 PKGS_TEST := $(PKGS_QUICK) libnss-wrapper clang clang-tidy clang-format libclang-rt-dev nginx-light haproxy wrk \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-venv \
     zsh fish unzip jq spin systemd mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user \
