@@ -59,8 +59,17 @@ static void mirror_op(struct rig *r, const struct api_op *op)
     assert_int_equal(tbinary_read(b.data, b.len, &api_op_desc, back, &a, NULL), 0);
     assert_int_equal(op_resolve_references(r->mirror, back), 0);
     assert_int_equal(store_apply(r->mirror, back), 0);
+    r->mirror_hash = 0;
     buf_release(&b);
     arena_release(&a);
+}
+
+/* Most steps have no op, and then the mirror keeps its hash. */
+static void compare_stores(struct rig *r)
+{
+    uint64_t hash = store_hash(sched_store(r->s));
+    if (hash != r->mirror_hash) r->mirror_hash = store_hash(r->mirror);
+    assert_int_equal(hash, r->mirror_hash);
 }
 
 /* What the carves of a launch take from each entry of its offer. */
@@ -278,8 +287,7 @@ void rig_step(struct rig *r, struct sched_event *ev)
     uint64_t stored = store_task_count(r->mirror) + store_table_size(r->mirror, STORE_HOSTS) +
                       store_table_size(r->mirror, STORE_CRON_JOBS);
     if (r->compares_seldom) stored += 2000;
-    if (stored < 500 || r->steps % (stored / 8) == 0)
-        assert_int_equal(store_hash(sched_store(r->s)), store_hash(r->mirror));
+    if (stored < 500 || r->steps % (stored / 8) == 0) compare_stores(r);
     for (uint32_t i = 0; i < r->update.n_ops; i++) name_new_tasks(r, &r->update.ops[i]);
     for (uint32_t i = 0; i < r->update.n_effects; i++) {
         if (i) assert_true(r->update.effects[i - 1].type <= r->update.effects[i].type);

@@ -58,6 +58,7 @@ struct rig {
     struct str user;             /* of the calls; unset: nobody has logged in */
     uint64_t launched, revives, steps;
     bool compares_seldom; /* the two stores, as with a large state; for long simulations */
+    uint64_t mirror_hash; /* at the last comparison; 0 after an op */
     uint64_t work;        /* of the last step, in basic blocks (test/lib/work.h) */
     /* Called after each step, and may let another scheduler take over. NULL: nothing is. */
     void (*after_step)(struct rig *r);
