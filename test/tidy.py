@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+from pathlib import Path
 
 from lint.lint import BASELINE, findings_of, header_filter, new_files, passed_by_clang_tidy
 
@@ -30,7 +31,11 @@ HEADERS = sorted(p for m in MODULES for p in glob.glob(f"{m}/**/*.h", recursive=
 
 
 def compile_alone(h):
-    p = subprocess.run(["cc", *FLAGS, "-Wall", "-Wextra", "-Werror", "-fsyntax-only", "-x", "c", "-include", h, "/dev/null"],
+    """It makes an object and its dependencies, because ccache remembers nothing else."""
+    source = Path("build/lint/headers", h).with_suffix(".c")
+    source.parent.mkdir(parents=True, exist_ok=True)
+    source.write_text(f'#include "{h}"\n', encoding="utf-8")
+    p = subprocess.run(["cc", *FLAGS, "-Wall", "-Wextra", "-Werror", "-MMD", "-c", source, "-o", source.with_suffix(".o")],
                        capture_output=True, text=True)
     return f"{h} does not compile alone:\n{p.stderr}" if p.returncode else ""
 
