@@ -32,7 +32,8 @@ MODULE = ("import unittest\nfrom tiers import extended, in_ci\n"
           "if __name__ == '__main__': unittest.main()\n")
 # The modules that are too long for CI, each with one that tests the same feature there.
 COVERED_BY = {"test_slow_night": "test_usage_history", "test_own_registry": "test_app_images",
-              "test_dump_presets": "test_dumps", "test_restore_copies": "test_setup_restore",
+              "test_dump_presets": "test_dumps", "test_dump_rehearsals": "test_dumps",
+              "test_restore_copies": "test_setup_restore",
               "test_job_addresses": "test_address_rules", "test_closed_environments": "test_address_rules",
               "test_costs": "test_request_guards", "test_demo": "test_run", "test_manual_jobs": "test_tutorial",
               "test_overload": "test_client_limits", "test_threads": "test_streaming", "test_ui_large": "test_ui",

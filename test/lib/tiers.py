@@ -31,7 +31,7 @@ ON_CGROUPS_V2 = ["test_check_probes", "test_commands", "test_launch_table", "tes
                  "test_dumps.CommandsTest.test_a_dump_stops_nothing_and_is_loaded_in_private"]
 # test/gate.sh runs these whole: on mesos-local, on a real Mesos, and in a guest with cgroups v2.
 GATE_LOCAL = ["test_redundancy", "test_app_images", "test_image_volumes", "test_dumps", "test_dump_presets",
-              "test_dump_imports", "test_setup_restore", "test_local_restarts", "test_faults"]
+              "test_dump_rehearsals", "test_dump_imports", "test_setup_restore", "test_local_restarts", "test_faults"]
 GATE_ON_MESOS = ["test_setup_machines", "test_launch_commands"]
 GATE_IN_GUEST = ["test_task_cgroups"]
 # These modules test the scheduler's decisions, which no agent changes. One case shows that they hold on a real one.
@@ -43,8 +43,8 @@ ON_MESOS = [*DECISIONS, "test_command_contract", "test_containers", "test_launch
             "test_client_follow", "test_daily_work",
             "test_names", "test_secrets", "test_shared_storage", "test_shop", "test_stack",
             "test_app_django", "test_logs_since", "test_output_times",
-            "test_shared_transfers", "test_offsite", "test_dump_presets", "test_offsite_copies.OldContainersTest",
-            "test_image_volumes.AgentTest",
+            "test_shared_transfers", "test_offsite", "test_dump_presets", "test_dump_rehearsals",
+            "test_offsite_copies.OldContainersTest", "test_image_volumes.AgentTest",
             "test_dumps.DockerTest", "test_volume_owners", "test_app_destroy", "test_app_images.InCluster",
             "test_task_logs", "test_transfer_faults", "test_trimmed_reads", "test_updates", "test_volume_database",
             "test_volume_growth", "test_volume_transfers", "test_volumes", "test_routes",
