@@ -115,7 +115,6 @@ class RehearsedImagesTest(ImagesCase):
 
         self.mariadb("drop database shop")
         self.aurora("volume backup @db/0")
-        self.assertIn("Choose with --id", self.aurora(RESTORE, status=4))
         newest = f"{RESTORE} --id {self.item('VOLUME')['copyId']}"
         self.assertIn("database is shop, but the dump has only gone", self.aurora(newest, status=4))
 

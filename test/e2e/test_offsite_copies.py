@@ -11,7 +11,7 @@ from unittest import mock
 
 from numbered_rows import PASSWORD
 from official_images import add_image
-from test_dumps import DumpCase, store
+from test_dumps import RESTORE, DumpCase, store
 from test_offsite import ITEM
 from tiers import in_ci
 from transfers import DEADLINE_S, TaskProxy, service
@@ -50,6 +50,23 @@ class CopiesTest(DumpCase):
         self.assertIn("Removed 1 copy", self.aurora(f"{DELETE} @db"))
         self.assertEqual(self.repository.copies(ITEM), [])
         self.assertIn("db/0 has no backup", self.aurora("volume list"))
+
+    @in_ci
+    def test_the_small_copy_of_a_job_that_began_anew_is_not_restored_unasked(self) -> None:
+        self.c.start()
+        job, rows = store(save="cat data/rows || echo empty"), os.urandom(10000)
+        self.aurora("job run @db", job)
+        (self.files("db") / "rows").write_bytes(rows)
+        self.aurora("volume backup @db/0")
+        full_copy = self.item("VOLUME")["copyId"][:8]
+        self.forget("db")
+        self.aurora("volume delete --yes @db/0")
+
+        self.aurora("job run @db", job)
+        self.aurora("volume backup @db/0")
+        self.assertIn(f"{full_copy}. Choose with --id", self.aurora(RESTORE, status=4))
+        self.aurora(f"{RESTORE} --id {full_copy}")
+        self.assertEqual((self.files("db") / "rows").read_bytes(), rows)
 
     def test_only_the_copies_of_that_job_and_cluster_are_deleted(self) -> None:
         self.c.start()
