@@ -10,7 +10,7 @@ from typing import Any
 
 from . import addresses, checks, client, mesos_checks, settings
 from .machine import Failure, Machine, bash
-from .paths import HTTP_PORT
+from .restore_calls import call
 from .steps import Step, say, wait_until
 
 FLAG, PORTS_FLAG, ON, OFF = "closed_environments", "allowed_host_ports", "on", "off"
@@ -117,15 +117,9 @@ def check(here: Machine, agents: Sequence[Machine], options: argparse.Namespace)
 
 # ---------------- the jobs ----------------
 
-def call(here: Machine, method: str, arguments: Any) -> Any:
-    response = client.run(here, "curl", "-sSfL", "--netrc", "-H", "Content-Type: application/json", "--data-binary",
-                          json.dumps(arguments), f"http://127.0.0.1:{HTTP_PORT}/api/v1/{method}")
-    return json.loads(response)["result"]
-
-
 def live_tasks(here: Machine) -> list[Any]:
     query = {"statuses": ["PENDING", "THROTTLED", "ASSIGNED", "STARTING", "RUNNING"]}
-    return [t["assignedTask"] for t in call(here, "getTasksStatus", {"query": query})["scheduleStatusResult"]["tasks"]]
+    return [t["assignedTask"] for t in call(here, "getTasksStatus", query=query)["scheduleStatusResult"]["tasks"]]
 
 
 def key_of(config: Any) -> str:
@@ -135,7 +129,7 @@ def key_of(config: Any) -> str:
 def job_configs(here: Machine) -> dict[str, Any]:
     configs = {key_of(task["task"]): task["task"] for task in live_tasks(here)}
     return configs | {key_of(job["taskConfig"]): job["taskConfig"]
-                      for job in call(here, "getJobs", {})["getJobsResult"]["configs"]}
+                      for job in call(here, "getJobs")["getJobsResult"]["configs"]}
 
 
 def choice_problems(here: Machine, options: argparse.Namespace) -> Iterator[str]:

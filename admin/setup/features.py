@@ -1,13 +1,12 @@
 """The options that both kinds of `init` have. One that is left out keeps its present setting."""
 import argparse
-import json
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from . import checks, client, credentials, offsite, proxies, receivers, restore_calls, settings
 from .machine import Failure, Home, Machine
-from .paths import HTTP_PORT, HTTPS_PORT, NOTIFY_FILE, OFFSITE_FILE, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
+from .paths import HTTPS_PORT, NOTIFY_FILE, OFFSITE_FILE, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step, say
 
 MAX_OFFSITE_BYTES = 64 << 10
@@ -117,8 +116,7 @@ def steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
 def has_backup(machine: Machine) -> bool:
     """Whether the state has been copied with the present file of --offsite."""
     written_ms = float(machine.run("stat", "-c", "%.3Y", OFFSITE_FILE)) * 1000
-    response = client.run(machine, "curl", "-sSfL", "--netrc", f"http://127.0.0.1:{HTTP_PORT}/api/v1/listVolumes")
-    items = json.loads(response).get("result", {}).get("volumesResult", {}).get("offsite", {}).get("items", [])
+    items = restore_calls.call(machine, "listVolumes")["volumesResult"].get("offsite", {}).get("items", [])
     return any(item["kind"] == "STATE" and item.get("copiedMs", 0) > written_ms for item in items)
 
 
