@@ -19,7 +19,6 @@ enum { KEPT_MS = 3600 * 1000 };
 struct job_kills {
     struct map_link by_job; /* first member */
     struct sched_timer expiry;
-    uint32_t n;
     uint8_t last_uuid[16]; /* Mesos repeats an update until it is acknowledged */
     struct buf sidecar;    /* this and the next are those of the problem */
     int64_t limit_mb;
@@ -28,12 +27,6 @@ struct job_kills {
 static struct job_kills *kills_of(const struct sched *s, struct str job_text)
 {
     return (struct job_kills *)map_find(&s->memory_kills, job_text);
-}
-
-uint32_t memory_kills_of_job(const struct sched *s, struct str job_text)
-{
-    const struct job_kills *k = kills_of(s, job_text);
-    return k ? k->n : 0;
 }
 
 static void free_kills(struct sched *s, struct job_kills *k)
@@ -77,7 +70,6 @@ static void note_kill(struct sched *s, const struct status_update *u)
     struct job_kills *k = kills_of(s, job);
     if (k && memcmp(k->last_uuid, u->uuid, sizeof(u->uuid)) == 0) return;
     if (!k) k = map_add_new(&s->memory_kills, job, sizeof(*k));
-    k->n++;
     memcpy(k->last_uuid, u->uuid, sizeof(u->uuid));
     sched_timer_set(s, &k->expiry, TIMER_NEEDS_NOTHING, KEPT_MS, expire);
     struct usage_row counts = { .memory_kills = 1,

@@ -32,7 +32,6 @@ struct problems {
     struct map entries;
     struct cursor *cursors;
     struct kind_state kinds[PROBLEM_KINDS];
-    uint64_t version;
     bool is_examined[SUBJECT_JOB + 1];
 };
 
@@ -54,11 +53,6 @@ static struct entry *find_entry(const struct sched *s, enum problem_kind kind, s
 }
 
 /* ---------------- reading ---------------- */
-
-uint64_t problems_version(const struct sched *s)
-{
-    return s->problems->version;
-}
 
 bool problems_are_complete(const struct sched *s, enum problem_kind kind, int64_t mono_ms)
 {
@@ -176,7 +170,6 @@ static struct entry *begin_problem(struct sched *s, enum problem_kind kind, stru
                                    .path = write_path(kind, subject, &e->path) };
     map_add(&s->problems->entries, &e->by_id, id);
     add_to_metrics(s, e);
-    s->problems->version++;
 
     struct str none = { 0 };
     enum problem_subject about = problem_kinds[kind].subject;
@@ -202,7 +195,6 @@ void problem_end(struct sched *s, enum problem_kind kind, struct str subject)
     logline(LOG_INFO, "problem-ended", "id=%s", log_value(e->problem.id).text);
     remove_from_metrics(s, e);
     free_entry(s->problems, e);
-    s->problems->version++;
 }
 
 void problem_set(struct sched *s, enum problem_kind kind, struct str subject, int64_t since_ms, struct str reason)

@@ -49,8 +49,6 @@ extern const struct sched_feature problems_feature;
 
 /* ---- reading. A pointer is valid until the caller returns to the event loop. ---- */
 
-/* Grows whenever a problem begins or ends. A reader polls it, and walks through the list when it has changed. */
-uint64_t problems_version(const struct sched *s);
 /* Whether this leader has had the time to find all problems of the kind. Until then, the absence of one that its
  * predecessor had does not mean that it has ended. mono_ms is the clock of events. */
 bool problems_are_complete(const struct sched *s, enum problem_kind kind, int64_t mono_ms);

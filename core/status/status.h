@@ -136,7 +136,4 @@ void notices_describe(const struct sched *s, struct api_cluster_status_result *r
 
 extern const struct sched_feature memory_kills_feature;
 
-/* How many reports of either kind this leader has got. It returns to 0 after an hour without one. */
-uint32_t memory_kills_of_job(const struct sched *s, struct str job_text);
-
 #endif

@@ -1,5 +1,6 @@
 /* When the problems of jobs and agents begin and end, on virtual time. */
 #include "core/base/limits.h"
+#include "core/base/logline.h"
 #include "core/sched/sched_impl.h"
 #include "core/status/problems.h"
 #include "core/status/status.h"
@@ -27,6 +28,20 @@
 #define HOUR (60 * MINUTE)
 
 static struct api_job_key web = { STR("role"), STR("prod"), STR("web") };
+static int n_begun_or_ended; /* problems, since count_problems() */
+
+static void count_line(enum log_level level, const char *line, void *arg)
+{
+    (void)level;
+    (void)arg;
+    n_begun_or_ended += str_has_prefix(str_c(line), "problem-began ") || str_has_prefix(str_c(line), "problem-ended ");
+}
+
+static void count_problems(void)
+{
+    n_begun_or_ended = 0;
+    logline_set_sink(count_line, NULL);
+}
 
 static void call(struct rig *r, const char *method, const char *json)
 {
@@ -103,6 +118,7 @@ static void crash_loop_is_one_problem_at_any_pace(void **state)
     for (size_t i = 0; i < sizeof(lifetimes) / sizeof(*lifetimes); i++) {
         struct rig r;
         rig_init(&r, NULL);
+        count_problems();
         rig_create(&r, "web", 1, SERVICE);
         for (int n = 0; n < 8; n++) {
             start(&r);
@@ -111,7 +127,7 @@ static void crash_loop_is_one_problem_at_any_pace(void **state)
         }
         start(&r);
         assert_string_equal(kinds_after(&r, lifetimes[i]), "job_crashing");
-        assert_int_equal(problems_version(r.s), 1);
+        assert_int_equal(n_begun_or_ended, 1);
         assert_string_equal(status(&r, "{}")->problems->reason.p,
                             "1 instance keeps crashing. In the last crash, instance 0 exited with status 3.");
 
@@ -127,13 +143,14 @@ static void crash_loop_is_one_problem_at_any_pace(void **state)
 static void rare_crashes_are_no_problem(void **state)
 {
     struct rig *r = *state;
+    count_problems();
     rig_create(r, "web", 1, SERVICE);
     for (int n = 0; n < 4; n++) {
         start(r);
         rig_run(r, 8 * HOUR + SECOND);
         crash(r);
     }
-    assert_int_equal(problems_version(r->s), 0);
+    assert_int_equal(n_begun_or_ended, 0);
 }
 
 static void pending_starting_and_unhealthy(void **state)
@@ -170,6 +187,7 @@ static void launches_that_keep_getting_lost(void **state)
 static void failed_run_lasts_until_one_succeeds(void **state)
 {
     struct rig *r = *state;
+    count_problems();
     call(r, "scheduleCronJob", CRON_JOB(",\"cronSchedule\":\"0 3 29 2 *\""));
     fail_over(r);
     for (int n = 0; n < 3; n++) {
@@ -180,16 +198,17 @@ static void failed_run_lasts_until_one_succeeds(void **state)
         report(r, (struct status_update){ .state = n < 2 ? RIG_FAILED : RIG_FINISHED });
     }
     assert_string_equal(kinds_after(r, 2 * SECOND), "");
-    assert_int_equal(problems_version(r->s), 2);
+    assert_int_equal(n_begun_or_ended, 2);
 }
 
 static void only_the_last_retry_fails_a_run(void **state)
 {
     struct rig *r = *state;
+    count_problems();
     rig_create(r, "web", 1, ",\"maxTaskFailures\":3");
     for (int n = 0; n < 3; n++) {
         start(r);
-        assert_int_equal(problems_version(r->s), 0);
+        assert_int_equal(n_begun_or_ended, 0);
         crash(r);
     }
     assert_string_equal(kinds_after(r, 72 * HOUR), "run_failed");
@@ -209,6 +228,7 @@ static void overrunning_cron_job(void **state)
 static void only_a_failed_or_forgotten_update_is_a_problem(void **state)
 {
     struct rig *r = *state;
+    count_problems();
     web_create(r, 3, 1);
     web_update(r, 3, 2, PACE);
     web_run_update(r, HOUR);
@@ -216,7 +236,7 @@ static void only_a_failed_or_forgotten_update_is_a_problem(void **state)
     web_call(r, "pauseJobUpdate");
     web_run(r, MINUTE);
     rig_run(r, 23 * HOUR);
-    assert_int_equal(problems_version(r->s), 0);
+    assert_int_equal(n_begun_or_ended, 0);
     assert_string_equal(kinds_after(r, HOUR), "update_stuck");
     web_call(r, "rollbackJobUpdate");
     web_run_update(r, HOUR);
@@ -353,7 +373,7 @@ static void a_worker_that_is_killed_for_memory(void **state)
     uint32_t n_events = instance(r)->n_events;
     kill_for_memory(r, RIG_RUNNING, 1, NULL);
     kill_for_memory(r, RIG_RUNNING, 1, NULL);
-    assert_int_equal(memory_kills_of_job(r->s, STR("role/prod/web")), 1);
+    assert_int_equal(usage_rows_get(usage_present(r->s), USAGE_OF_JOB, STR("role/prod/web"))->memory_kills, 1);
     assert_int_equal(instance(r)->n_events, n_events);
     assert_string_equal(kinds_after(r, 50 * MINUTE), "job_out_of_memory");
     assert_non_null(
