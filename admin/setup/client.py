@@ -1,10 +1,9 @@
 """Runs the clients on a scheduler's machine, as `operator`."""
 import re
-import subprocess
 from collections.abc import Iterator
 
 from .credentials import PASSWORDS
-from .machine import TIMEOUT_S, Failure, Machine, bash, text_of
+from .machine import TIMEOUT_S, Failure, Machine, Result, bash, text_of
 from .paths import CA, HTTP_PORT
 from .steps import Step, holds_soon, say, wait_until
 
@@ -28,8 +27,7 @@ AURORA_CONFIG_ROOT=$HOME AURORA_URL=http://127.0.0.1:{HTTP_PORT} "$@"
 """
 
 
-def attempt(machine: Machine, *argv: str, input: bytes = b"",
-            timeout: float = TIMEOUT_S) -> subprocess.CompletedProcess[bytes]:
+def attempt(machine: Machine, *argv: str, input: bytes = b"", timeout: float = TIMEOUT_S) -> Result:
     return machine.attempt(*bash(AS_OPERATOR, *argv), input=input, timeout=timeout)
 
 

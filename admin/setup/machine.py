@@ -1,27 +1,38 @@
 """Runs commands as root, on this machine or on one behind ssh. That one needs only bash and coreutils."""
-import atexit
-import functools
 import os
 import pwd
 import re
 import shlex
-import shutil
 import socket
 import subprocess
-import tempfile
+from base64 import b64decode, b64encode
 from pathlib import Path
 
 TIMEOUT_S = 600
-SSH_FAILED, NO_SUCH_FILE = 255, 44
+NO_SUCH_FILE = 44
+MAX_IDLE_SHELLS = 100
+Result = subprocess.CompletedProcess[bytes]
 
 SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # Commands get none of the caller's variables, such as a proxy or the address of another cluster.
 CLEAN = ["env", "-i", "-C", "/", "HOME=/root", "LC_ALL=C.UTF-8", f"PATH={SEARCH_PATH}"]
-SSH_OPTIONS = ["BatchMode=yes", "ConnectTimeout=15", "ServerAliveInterval=15", "ControlMaster=auto",
-               "ControlPersist=20"]
+SSH = ["ssh", "-T", "-oBatchMode=yes", "-oConnectTimeout=15", "-oServerAliveInterval=15"]
 # Separates a command's output from whatever the login's own scripts print.
 OUTPUT_BEGINS = "aurora-setup-output:"
 AS_ROOT = f'printf {OUTPUT_BEGINS}; if [ "$(id -u)" = 0 ]; then exec "$@"; else exec sudo -n "$@"; fi'
+# Runs each complete line "COMMAND INPUT", and responds with a line "OUTPUT STATUS ERRORS". The texts are in Base64.
+SERVE = f"""
+while read -r command input; do
+  response=$(exec 3>&1
+    errors=$({{
+      echo "$input" | base64 -d | eval "exec $(echo "$command" | base64 -d)" 3>&- | base64 -w0 >&3
+      printf ' %s ' "${{PIPESTATUS[2]}}" >&3
+    }} 2>&1 | base64 -w0)
+    echo "$errors")
+  echo "{OUTPUT_BEGINS}$response"
+done
+"""
+RESPONSE = re.compile(OUTPUT_BEGINS.encode() + rb"([\w+/=]*) (\d+) ([\w+/=]*)\n")
 
 # Arguments: path, mode, owner, size. The size is checked because an interruption looks like the end of the input.
 WRITE = """
@@ -71,18 +82,34 @@ def callers_agent() -> list[str]:
     return [variable for variable in variables if variable.startswith("SSH_AUTH_SOCK=")]
 
 
-@functools.cache
-def callers_ssh() -> list[str]:
-    """All commands for one machine share a connection, since firewalls limit the rate of logins."""
-    sockets = tempfile.mkdtemp(prefix="aurora-setup.", dir="/run")
-    atexit.register(shutil.rmtree, sockets, ignore_errors=True)
-    os.chown(sockets, caller().pw_uid, caller().pw_gid)
-    options = [f"-o{option}" for option in (*SSH_OPTIONS, f"ControlPath={sockets}/%C")]
-    return [*as_caller(), *callers_agent(), "ssh", "-T", *options]
-
-
 def text_of(output: bytes) -> str:
     return output.decode(errors="replace").strip()
+
+
+class Shell:
+    """SERVE behind ssh. A login takes longer than most commands, and firewalls limit the rate of logins."""
+
+    def __init__(self, login: tuple[str, ...]) -> None:
+        self.socket, theirs = socket.socketpair()
+        with theirs:
+            self.ssh = subprocess.Popen(login, stdin=theirs.fileno(), stdout=theirs.fileno(), stderr=subprocess.PIPE)
+
+    def run(self, argv: tuple[str, ...], input: bytes, timeout: float) -> Result | None:
+        """None if ssh has ended."""
+        self.socket.settimeout(timeout)
+        try:
+            self.socket.sendall(b"%b %b\n" % (b64encode(os.fsencode(shlex.join(argv))), b64encode(input)))
+            found = next(filter(None, map(RESPONSE.search, self.socket.makefile("rb"))))
+        except (ConnectionError, StopIteration):
+            return None
+        except BaseException:
+            self.ssh.kill()
+            raise
+        return subprocess.CompletedProcess(argv, int(found[2]), b64decode(found[1]), b64decode(found[3]))
+
+
+# By command line. A shell returns only after its response, so no command can get the response of an earlier one.
+idle_shells: dict[tuple[str, ...], Shell] = {}
 
 
 class Machine:
@@ -96,29 +123,38 @@ class Machine:
         self.name = ssh.rpartition("@")[2] if ssh else socket.gethostname()
         self.kept: set[str] = set()
 
-    def command_line(self, argv: tuple[str, ...]) -> list[str]:
+    def command_line(self, *argv: str) -> list[str]:
         if not self.ssh:
             return [*CLEAN, *argv]
-        return [*callers_ssh(), self.ssh, shlex.join(["sh", "-c", AS_ROOT, "sh", *CLEAN, *argv])]
+        return [*as_caller(), *callers_agent(), *SSH, self.ssh, shlex.join(["sh", "-c", AS_ROOT, "sh", *CLEAN, *argv])]
 
-    def attempt(self, *argv: str, input: bytes = b"", timeout: float = TIMEOUT_S) -> subprocess.CompletedProcess[bytes]:
+    def attempt(self, *argv: str, input: bytes = b"", timeout: float = TIMEOUT_S) -> Result:
         """Returns any exit status. A machine that cannot be asked is a Failure, and never counts as a "no"."""
         try:
-            p = subprocess.run(self.command_line(argv), input=input, capture_output=True, timeout=timeout, check=False)
-        except subprocess.TimeoutExpired:
+            if self.ssh:
+                return self.attempt_in_shell(argv, input, timeout)
+            command = self.command_line(*argv)
+            return subprocess.run(command, input=input, capture_output=True, timeout=timeout, check=False)
+        except (subprocess.TimeoutExpired, TimeoutError):
             raise Failure(f"{argv[0]} has not ended on {self.name} within {timeout:.0f} seconds") from None
 
-        if not self.ssh:
+    def attempt_in_shell(self, argv: tuple[str, ...], input: bytes, timeout: float) -> Result:
+        login = tuple(self.command_line(*bash(SERVE)))
+        shell = idle_shells.pop(login, None)
+        if not shell or shell.ssh.poll() is not None:
+            shell = Shell(login)
+        if p := shell.run(argv, input, timeout):
+            idle_shells[login] = shell
+            for oldest in list(idle_shells)[:-MAX_IDLE_SHELLS]:
+                idle_shells.pop(oldest, None)
             return p
 
-        _, has_begun, p.stdout = p.stdout.partition(OUTPUT_BEGINS.encode())
-        if p.returncode == SSH_FAILED or not has_begun:
-            raise Failure(f"`ssh {self.ssh}` must work for {caller().pw_name} without a prompt. {text_of(p.stderr)}")
-        if p.returncode and re.search(rb"sudo: (a password|not found)|not in the sudoers", p.stderr):
+        errors = text_of(shell.ssh.communicate(timeout=timeout)[1])
+        if re.search(r"sudo: (a password|not found)|not in the sudoers", errors):
             raise Failure(f"sudo must work on {self.name} without a password; or give it `User root` in ~/.ssh/config")
-        return p
+        raise Failure(f"`ssh {self.ssh}` must work for {caller().pw_name} without a prompt. {errors}")
 
-    def checked(self, what: str, p: subprocess.CompletedProcess[bytes]) -> bytes:
+    def checked(self, what: str, p: Result) -> bytes:
         if p.returncode:
             raise Failure(f"{what} has failed on {self.name} with status {p.returncode}: {text_of(p.stderr)[-2000:]}")
         return p.stdout
@@ -170,7 +206,7 @@ class Machine:
 class Home(Machine):
     """This machine with only the caller's rights, for files that the caller controls."""
 
-    def command_line(self, argv: tuple[str, ...]) -> list[str]:
+    def command_line(self, *argv: str) -> list[str]:
         return [*CLEAN, *as_caller(), *argv]
 
 

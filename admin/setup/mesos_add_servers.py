@@ -148,8 +148,8 @@ class Account(Machine):
         super().__init__(machine.ssh)
         self.user = Home().sh('ssh -G "$1" | sed -n "s/^user //p"', machine.ssh)
 
-    def command_line(self, argv: tuple[str, ...]) -> list[str]:
-        return super().command_line(("runuser", "-u", self.user, "--", *argv))
+    def command_line(self, *argv: str) -> list[str]:
+        return super().command_line("runuser", "-u", self.user, "--", *argv)
 
 
 def login_step(machine: Machine, hosts: list[str]) -> Step:

@@ -385,7 +385,7 @@ def drain(r: Removal) -> None:
         words.append("--yes")
     if r.options.dead:
         words.append("--detach")
-    command = r.cluster.here.command_line(tuple(bash(client.AS_OPERATOR, "aurora", "agent", "drain", *words, r.name)))
+    command = r.cluster.here.command_line(*bash(client.AS_OPERATOR, "aurora", "agent", "drain", *words, r.name))
     if subprocess.run(command, check=False).returncode:
         raise Failure("the drain has not completed. Run this command again.")
 

@@ -141,8 +141,8 @@ class Move:
 
     def copy_changes(self) -> None:
         """The archive passes through this machine, since agents cannot log in to each other."""
-        pack = self.source.command_line(tuple(bash(PACK, self.root)))
-        unpack = self.target.command_line(tuple(bash(UNPACK, self.staging)))
+        pack = self.source.command_line(*bash(PACK, self.root))
+        unpack = self.target.command_line(*bash(UNPACK, self.staging))
         with tempfile.TemporaryFile() as errors:
             with subprocess.Popen(pack, bufsize=0, stdin=DEVNULL, stdout=PIPE, stderr=errors) as sender:
                 assert sender.stdout

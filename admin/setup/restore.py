@@ -130,7 +130,7 @@ def old_owner(local: Machine, plan: Plan, repository: Repository, copy: Copy, ne
     state = repository.state(earlier[-1]) if earlier else plan.state
     if restore_accounts.has_accounts_of_tasks(state):
         return restore_accounts.of_state(state).get(copy.name.partition("/")[0])
-    return restore_owners.download_owner(local.command_line(tuple(repository.dump_command(copy))), new)
+    return restore_owners.download_owner(local.command_line(*repository.dump_command(copy)), new)
 
 
 def changed_owners(local: Machine, agents: Sequence[Machine], plan: Plan, repository: Repository,

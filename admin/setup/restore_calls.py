@@ -177,9 +177,7 @@ def import_data(machine: Machine, name: str, size_mb: int, dump_command: list[st
 def import_with_owners(machine: Machine, arguments: list[str], dump_command: list[str],
                        owners: tuple[Ids, Ids]) -> bytes:
     """Returns the messages of all stages."""
-    def command(*argv: str) -> list[str]:
-        return machine.command_line(argv)
-
+    command = machine.command_line
     failure = ""
     with tempfile.TemporaryFile() as errors:
         try:

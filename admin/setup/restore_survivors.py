@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from . import checks, mesos_add_agent, mesos_checks, mesos_storage, paths, restore_calls, restore_settings, settings
-from .machine import Failure, Machine, callers_ssh
+from .machine import Failure, Machine
 from .mesos_cluster import AGENT_PORT, LOGINS, SCRIPTS, Cluster, logins_in, work_dir_of
 from .restore_copies import State, is_directory
 from .steps import Step
@@ -70,7 +70,6 @@ def find(state: State, summary: Any, is_on_mesos: bool) -> Survivors:
     members = cluster.agents() if is_on_mesos else {}
     logins = logins_in(restore_settings.old_text(state, LOGINS)) | cluster.logins()
     old = [agent for agent in summary["agents"] if re.fullmatch(r"\w[\w.-]*", agent["host"], re.ASCII)]
-    callers_ssh()  # the threads share its sockets
     with ThreadPoolExecutor(PARALLEL_CONTACTS) as pool:
         machines = pool.map(partial(contact, cluster, members, summary["framework_id"]), old,
                             [logins.get(agent["host"], agent["host"]) for agent in old])

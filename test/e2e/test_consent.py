@@ -179,7 +179,7 @@ class StalePlanTest(Case):
 class RemovalTest(Case):
     def drain(self, yes: bool) -> None:
         """The drain of `aurora-setup remove-agent`, with the client of this build, and without a terminal."""
-        here = mock.Mock(command_line=list)
+        here = mock.Mock(command_line=lambda *argv: list(argv))
         options = argparse.Namespace(yes=yes, dead=False, even_if_blocked=False)
         env = {**self.env, "PATH": f"{self.c.build}:{os.environ['PATH']}"}
         with mock.patch.object(client, "AS_OPERATOR", '"$@" </dev/null'), mock.patch.dict(os.environ, env):
