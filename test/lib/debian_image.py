@@ -17,6 +17,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import sysconfig
 import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -63,8 +64,9 @@ def run(*argv: str | Path) -> str:
 def library_packages(*programs: str | Path) -> list[str]:
     """This machine's packages with the libraries that the programs name."""
     names = set(re.findall(r"NEEDED +(\S+)", run("objdump", "-p", *programs)))
-    found = subprocess.run(["dpkg-query", "-S", *(f"*-linux-gnu/{name}" for name in names)], capture_output=True,
-                           text=True, check=False).stdout
+    multiarch = sysconfig.get_config_var("MULTIARCH")
+    paths = [f"{directory}/{multiarch}/{name}" for directory in ("/lib", "/usr/lib") for name in names]
+    found = subprocess.run(["dpkg-query", "-S", *paths], capture_output=True, text=True, check=False).stdout
     return sorted(set(re.findall(r"^([^\s:]+):", found, re.M)))
 
 
