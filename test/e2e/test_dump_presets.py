@@ -128,7 +128,7 @@ class ImagesCase(DumpCase):
                  "password": {"text": "%secret:db%", "template": True, "mount": "/run/password"}}
         return {"docker": {"image": "database:1"}, "cpus": 1, "ram": 512, "update": {"watch": "0s"}, "files": files,
                 "ports": {"sql": {"host": port, "container": port}},
-                "health": {"command": check, "every": "2s", "timeout": "1m", "grace": "5m"}, **fields}
+                "health": {"command": check, "every": "2s", "timeout": "20s", "grace": "5m"}, **fields}
 
     def psql(self, statements: str, user: str = "the-owner", password: str = PASSWORD) -> str:
         client = f"PGPASSWORD={password} psql -h 127.0.0.1 -U {user} -qAt -v ON_ERROR_STOP=1 shop"

@@ -543,7 +543,7 @@ class PackagesTest(one_server.ServerTest):
         self.save("db.json", json.dumps({
             "job": "shop/prod/db", "docker": {"image": "localhost/postgres:17"}, "ram": 256,
             "secrets": {"POSTGRES_PASSWORD": "db"}, "data": {"size": 200, "mount": "/var/lib/postgresql"},
-            "health": {"command": "pg_isready -h 127.0.0.1", "every": "2s", "timeout": "1m", "grace": "5m"},
+            "health": {"command": "pg_isready -h 127.0.0.1", "every": "2s", "timeout": "20s", "grace": "5m"},
             "stop_signal": "SIGINT", "stop": "1m", "update": {"watch": "0s"}}))
         psql = "aurora task exec shop/prod/db/0 -- psql -U postgres -Atc"
         self.type(f"aurora job run db.json && {psql} 'create table orders as select generate_series(1, 500)'")

@@ -36,7 +36,7 @@ def jobs(cron: str) -> dict[str, dict[str, object]]:
     """By their names. Both need the secret `db`."""
     def job(preset: str, port: int, **fields: object) -> dict[str, object]:
         return {"cpus": 0.5, "ram": 400, "ports": {"sql": {"host": port}}, "stop": "60s", "update": {"watch": "0s"},
-                "health": {"port": "sql", "every": "1s", "timeout": "1m", "grace": "5m"},
+                "health": {"port": "sql", "every": "1s", "timeout": "20s", "grace": "5m"},
                 "data": {"size": 200, "backup": {"cron": cron, "dump": preset}}, **fields}
 
     return {"pg": job("postgres", 5432, command=POSTGRES, env={"POSTGRES_USER": "shop"},
