@@ -184,6 +184,7 @@ class TaskCgroups(ServerTest):
         before = self.running("www-data"), self.containers()
         install_build(self.server, self.release)
         self.server.run("systemctl daemon-reload; systemctl restart aurora-local aurora-scheduler")
+        self.until("the scheduler responds", lambda: self.running("www-data"))
         self.assertAlmostEqual(self.total("plain-container")["peakRamMb"], 100, delta=10)
         self.assertEqual((self.running("www-data"), self.containers()), before)
         self.stop_all("new")
