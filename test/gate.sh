@@ -15,11 +15,16 @@ step() {
   printf '%-4s %-8s %4d s\n' "$outcome" "$1" $((SECONDS - began)) | tee -a "$logs/steps"
 }
 
-# modules LIST JOBS: all cases of the modules in a list of test/lib/tiers.py.
+# modules LIST JOBS TIERS: the modules in a list of test/lib/tiers.py.
 modules() {
   local names
   names=$($python -c "import tiers; print(','.join(tiers.$1))") || return
-  $python test/run.py --build build --only e2e --tier all,mesos --no-optional-skips --jobs "$2" --match "$names"
+  $python test/run.py --build build --only e2e --tier "$3" --no-optional-skips --jobs "$2" --match "$names"
+}
+
+# No later step repeats its cases, so it must skip none.
+ci() {
+  env -u BUILD -u PYTHONPATH .ci/run && tail -1 $logs/ci.log | grep -q ', 0 skipped$'
 }
 
 one_server() {
@@ -28,20 +33,20 @@ one_server() {
 }
 
 local_agents() {
-  TEST_MYSQL_BIN=$MYSQL_BIN step modules modules GATE_LOCAL 2
+  TEST_MYSQL_BIN=$MYSQL_BIN step modules modules GATE_LOCAL 2 full,mesos
   step java $python test/java_aurora.py -v
 }
 
 rm -rf $logs
 mkdir -p $logs
-step ci env -u BUILD -u PYTHONPATH .ci/run
+step ci ci
 
-# Only one apt can run, so all is installed first. The four lanes mostly wait.
+# Only one apt can run, so all is installed first.
 step prepare make mesos-programs machine-image deb
 one_server &
-TEST_MESOS_BIN=$MESOS_BIN step cluster modules GATE_ON_MESOS 1 &
+TEST_MESOS_BIN=$MESOS_BIN step cluster modules GATE_ON_MESOS 1 all,mesos &
 local_agents &
-step cgroups modules GATE_IN_GUEST 1 &
+step cgroups modules GATE_IN_GUEST 1 all,mesos &
 wait
 
 grep -hE '^(FAILED CASE|UNLISTED SKIP) ' $logs/*.log
