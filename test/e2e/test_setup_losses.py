@@ -179,7 +179,9 @@ class WayOutTest(SetupCluster):
         self.assert_whole()
 
     def test_5_a_server_is_lost_during_an_upgrade(self) -> None:
-        self.reach("upgrade", "aurora2: load the new units")
+        # An upgrade that restarts nothing has no state.
+        self.machines["aurora2"].run("touch /usr/sbin/aurora-scheduler")
+        self.reach("upgrade", "aurora2: start aurora-scheduler")
         self.machines["aurora3"].run("ip link set eth0 down")
         self.assertIn("start or replace it first", self.type(f"{SETUP} upgrade", status=1))
         self.install_anew("aurora3")
