@@ -22,10 +22,10 @@ OUTPUT_BEGINS = "aurora-setup-output:"
 AS_ROOT = f'printf {OUTPUT_BEGINS}; if [ "$(id -u)" = 0 ]; then exec "$@"; else exec sudo -n "$@"; fi'
 # Runs each complete line "COMMAND INPUT", and responds with a line "OUTPUT STATUS ERRORS". The texts are in Base64.
 SERVE = f"""
-while read -r command input; do
+while read -r command input && command=$(echo "$command" | base64 -d); do
   response=$(exec 3>&1
     errors=$({{
-      echo "$input" | base64 -d | eval "exec $(echo "$command" | base64 -d)" 3>&- | base64 -w0 >&3
+      echo "$input" | base64 -d | eval "exec $command" 3>&- | base64 -w0 >&3
       printf ' %s ' "${{PIPESTATUS[2]}}" >&3
     }} 2>&1 | base64 -w0)
     echo "$errors")

@@ -63,9 +63,16 @@ class CommandsTest(unittest.TestCase):
         self.assertEqual((self.node.run("cat"), self.logins()), ("", ["node1"]))
 
     def test_a_late_response_reaches_no_other_command(self):
-        with self.assertRaisesRegex(Failure, "bash has not ended on node1 within 1 seconds"):
-            self.node.sh("sleep 3; echo late", timeout=1)
-        self.assertEqual(self.node.sh("sleep 3; echo own"), "own")
+        self.node.run("mkfifo", fifo := f"{self.dir}/fifo")
+        with self.assertRaisesRegex(Failure, "cat has not ended on node1 within 1 seconds"):
+            self.node.run("cat", fifo, timeout=1)
+        Machine().run("tee", fifo, input=b"late", timeout=60)
+        self.assertEqual(self.node.run("echo", "own"), "own")
+
+    def test_a_command_that_cannot_be_decoded_has_no_status(self):
+        (self.dir / "base64").symlink_to("/bin/false")
+        with mock.patch.object(machine, "CLEAN", [*machine.CLEAN, f"PATH={self.dir}:{machine.SEARCH_PATH}"]):
+            self.assertRaises(Failure, self.node.exists, "/absent")
 
     def test_half_a_request_is_not_run(self):
         self.node.run("true")
