@@ -90,7 +90,7 @@ files_below = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call file
 # The sources of a module, its subfolders included. mesos/local and admin/client are modules of their own.
 module_files = $(filter-out $(if $(filter mesos,$(1)),mesos/local/%) $(if $(filter admin,$(1)),admin/client/%),\
     $(call files_below,$(1),*.$(2)))
-module_src = $(filter-out admin/server/main.c mesos/local/main.c mesos/names/main.c mesos/output/main.c mesos/transfer/main.c admin/client/main.c,$(call module_files,$(1),c))
+module_src = $(filter-out admin/server/main.c mesos/local/main.c mesos/agent/names/main.c mesos/agent/output/main.c mesos/agent/transfer/main.c admin/client/main.c,$(call module_files,$(1),c))
 module_gen = $(if $(filter core,$(1)),$(GEN)/api.gen.c) $(if $(filter admin,$(1)),$(GEN)/assets.c) $(filter $(patsubst %.proto,$(GEN)/%.pb-c.c,$(wildcard $(1)/*.proto)),$(PROTO_C))
 module_obj = $(patsubst %.c,$(OBJ)/%.o,$(call module_src,$(1))) $(patsubst $(GEN)/%.c,$(OBJ)/gen/%.o,$(call module_gen,$(1)))
 
@@ -195,15 +195,15 @@ $(B)/aurora-scheduler: $(OBJ)/admin/server/main.o $(LIBS_admin)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
 $(B)/mesos-local: $(OBJ)/mesos/local/main.o $(LIBS_local)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) $(LDLIBS_volume) -o $@
-OUTPUT_PARTS := $(OBJ)/mesos/output/main.o $(call lib,mesos) $(LIBS_core)
+OUTPUT_PARTS := $(OBJ)/mesos/agent/output/main.o $(call lib,mesos) $(LIBS_core)
 LDLIBS_output = $(call pkg_config,--libs libprotobuf-c) -lpthread -lm
 $(B)/aurora-output: $(OUTPUT_PARTS)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_output) -o $@
-NAMES_PARTS := $(OBJ)/mesos/names/main.o $(LIBS_mesos)
+NAMES_PARTS := $(OBJ)/mesos/agent/names/main.o $(LIBS_mesos)
 LDLIBS_names = $(call pkg_config,--libs libuv openssl) -lm
 $(B)/aurora-names: $(NAMES_PARTS)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_names) -o $@
-VOLUME_PARTS := $(OBJ)/mesos/transfer/main.o $(LIBS_mesos)
+VOLUME_PARTS := $(OBJ)/mesos/agent/transfer/main.o $(LIBS_mesos)
 $(B)/aurora-volume: $(VOLUME_PARTS)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_volume) -o $@
 # One executable zip file of the Python package.

@@ -1,15 +1,15 @@
 /* All parts of the scheduler, in the order in which they hear of changes. */
-#include "core/addresses/addresses.h"
-#include "core/certificates/certificates.h"
+#include "core/platform/network/addresses/addresses.h"
+#include "core/platform/network/certificates/certificates.h"
 #include "core/cron/cron.h"
 #include "core/deploy/deploy.h"
-#include "core/destruction/destruction.h"
-#include "core/edges/edges.h"
-#include "core/gate/gate.h"
-#include "core/gate/pulls.h"
-#include "core/gate/surge.h"
+#include "core/platform/apps/destruction/destruction.h"
+#include "core/platform/network/edges/edges.h"
+#include "core/replace/replace.h"
+#include "core/replace/pulls.h"
+#include "core/replace/surge.h"
 #include "core/maintenance/maintenance.h"
-#include "core/offsite/offsite.h"
+#include "core/platform/backup/offsite/offsite.h"
 #include "core/operation/operation.h"
 #include "core/per_agent/per_agent.h"
 #include "core/placement/agents/agent_roster.h"
@@ -21,9 +21,9 @@
 #include "core/placement/volumes/storage_checks.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
-#include "core/release/release.h"
+#include "core/platform/apps/release/release.h"
 #include "core/restart/restart.h"
-#include "core/routes/routes.h"
+#include "core/platform/network/routes/routes.h"
 #include "core/sched/sched_impl.h"
 #include "core/secrets/deleted.h"
 #include "core/status/problems.h"
@@ -37,8 +37,8 @@
 #include "core/tasks/reconcile.h"
 #include "core/tasks/status.h"
 #include "core/tasks/time_limit.h"
-#include "core/traffic/traffic.h"
-#include "core/transfer/transfer.h"
+#include "core/platform/network/traffic/traffic.h"
+#include "core/platform/backup/transfer/transfer.h"
 #include "core/update/update.h"
 #include "core/usage/rows.h"
 #include "core/volumes/volumes.h"
@@ -72,7 +72,7 @@ const struct sched_feature *const sched_features[] = {
     &traffic_feature,
     &error_rate_feature,
     &surge_feature,
-    &gate_feature,
+    &replace_feature,
     &outage_feature,
     &operation_feature,
     &pull_feature,

@@ -3,7 +3,7 @@
 #include "mesos/container.h"
 #include "mesos/proto.h"
 #include "mesos/task_info.h"
-#include "mesos/transfer/program.h"
+#include "mesos/agent/transfer/program.h"
 #include "net/relay_end.h"
 
 #include "core/launch/script.h"

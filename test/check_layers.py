@@ -23,11 +23,11 @@ MODULES = {
 # The subfolders of a module, lowest first: each may include itself and those before it. Files that lie in the module's
 # own folder may include all of them.
 SUBFOLDERS = {
-    "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tokens", "tasks", "usage", "record", "routes", "operation", "volumes", "placement", "quota", "traffic", "gate", "jobs", "sla", "cron",
-             "update", "restart", "transfer", "per_agent", "maintenance", "deploy", "status", "addresses", "plan", "release", "secrets", "certificates", "edges", "offsite",
-             "destruction"],
+    "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tokens", "tasks", "usage", "record", "platform/network/routes", "operation", "volumes", "placement", "quota", "platform/network/traffic", "replace", "jobs", "sla", "cron",
+             "update", "restart", "platform/backup/transfer", "per_agent", "maintenance", "deploy", "status", "platform/network/addresses", "platform/apps/release", "secrets", "platform/network/certificates", "platform/network/edges", "platform/backup/offsite",
+             "platform/apps/destruction"],
     "log": ["paxos", "disk", "entry"],
-    "mesos": ["names", "output", "transfer", "local/master", "local/agent/process", "local/agent", "local"],
+    "mesos": ["agent/names", "agent/output", "agent/transfer", "local/master", "local/agent/process", "local/agent", "local"],
     "admin": ["client/lib", "client/jobfile", "client/compose", "client/update", "client/job", "client/task",
               "client/operator", "client", "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",
               "api/dns", "server/cluster", "server/backup", "server/certificates", "api/http", "server/offsite", "server/usage", "tools", "server"],

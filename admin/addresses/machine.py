@@ -18,7 +18,7 @@ UNSETTLED_S = 3  # after a link has changed, for how long the legacy iptables ar
 
 
 def names_text(state: State) -> str:
-    """As mesos/names/job_addresses.h reads it."""
+    """As mesos/agent/names/job_addresses.h reads it."""
     assert state.range
     named = sorted((job.name, job.address) for job in state.jobs.values() if job.name)
     return "".join([f"{state.range[0]}\n", *(f"{address} {name}\n" for name, address in named)])

@@ -8,7 +8,7 @@ from .state import State, job_of
 TABLE = "ip aurora-addresses"
 DOCKER_BRIDGE, CNI_BRIDGE = "docker0", "mesos-cni0"
 BRIDGES = DOCKER_BRIDGE, CNI_BRIDGE  # those of tasks
-LOOPBACK_AGENTS = 16  # 127.0.0.N is the range's address N to containers; as in mesos/names/job_addresses.h
+LOOPBACK_AGENTS = 16  # 127.0.0.N is the range's address N to containers; as in mesos/agent/names/job_addresses.h
 LEASE_S, LEASE_MARK, LEASE_PORT = 3, 0xae01, 9
 
 

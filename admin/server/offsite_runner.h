@@ -1,5 +1,5 @@
-/* Carries out EFFECT_OFFSITE (core/offsite/README.md), each in a thread of its own, and steps the results. In
- * PHASE_STOPPING all work is cancelled, and the loop ends once restic has exited. */
+/* Carries out EFFECT_OFFSITE (core/platform/backup/offsite/README.md), each in a thread of its own, and steps the
+ * results. In PHASE_STOPPING all work is cancelled, and the loop ends once restic has exited. */
 #ifndef AURORA_ADMIN_SERVER_OFFSITE_RUNNER_H
 #define AURORA_ADMIN_SERVER_OFFSITE_RUNNER_H
 

@@ -1,6 +1,6 @@
 /* scheduleCronJob, replaceCronTemplate, descheduleCronJob, startCronJob. */
 #include "core/cron/cron_impl.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/jobs/checks.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"

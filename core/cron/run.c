@@ -3,7 +3,7 @@
 #include "core/cron/cron_impl.h"
 
 #include "core/base/logline.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/jobs/checks.h"
 #include "core/placement/fit/holds.h"
 #include "core/record/record.h"
@@ -100,15 +100,15 @@ static void on_news(struct sched *s, struct replacement *r);
  * gate only for their holds. Returns whether the first one has been stopped, or there is none. */
 static bool stop_through_gate(struct sched *s, struct cron_job *j, bool even_if_blocked)
 {
-    static const struct wish_hooks hooks = { .on_stop = on_stop, .on_news = on_news };
+    static const struct replacement_hooks hooks = { .on_stop = on_stop, .on_news = on_news };
     const struct job *job = j->job;
-    struct wish w = { .cause = GATE_CRON,
-                      .message = STR(MESSAGE_CRON_KILL),
-                      .successor = store_intern_config(s->store, job->cron->task_config),
-                      .even_if_blocked = even_if_blocked,
-                      .leaves = is_of_run,
-                      .hooks = &hooks,
-                      .arg = j };
+    struct replacement_request w = { .cause = GATE_CRON,
+                                     .message = STR(MESSAGE_CRON_KILL),
+                                     .successor = store_intern_config(s->store, job->cron->task_config),
+                                     .even_if_blocked = even_if_blocked,
+                                     .leaves = is_of_run,
+                                     .hooks = &hooks,
+                                     .arg = j };
     bool waits = false;
     struct task_list l = job_active_tasks(s, &job->key, NULL, 0);
     for (uint32_t i = 0; i < l.n && !waits; i++) {
@@ -116,7 +116,7 @@ static bool stop_through_gate(struct sched *s, struct cron_job *j, bool even_if_
         if (w.even_if_blocked && (w.task->instance_id >= job->cron->instance_count || !step_has_capacity(&s->step)))
             break;
         if (!gate_protects(s, w.task, w.successor)) continue;
-        waits = replacement_waits(gate_replace(s, &w));
+        waits = replacement_waits(replacement_start(s, &w));
         w.even_if_blocked = true;
     }
     config_unref(w.successor);
@@ -131,7 +131,7 @@ static void replace_run(struct sched *s, struct cron_job *j, bool even_if_blocke
         return;
     }
 
-    gate_withdraw_all(s, j->job->text, PARTY_CRON);
+    replacement_withdraw_all(s, j->job->text, PARTY_CRON);
     record_run_replaced(s, &j->job->key);
     kill_tasks(s, j->job);
     wait_for_end(s, j);
@@ -139,12 +139,12 @@ static void replace_run(struct sched *s, struct cron_job *j, bool even_if_blocke
 
 static void on_stop(struct sched *s, struct replacement *r)
 {
-    replace_run(s, r->wish.arg, true);
+    replace_run(s, r->request.arg, true);
 }
 
 static void on_news(struct sched *s, struct replacement *r)
 {
-    if (replacement_has_ended(r)) cron_review_wish(s, r->wish.arg);
+    if (replacement_has_ended(r)) cron_review_wish(s, r->request.arg);
 }
 
 static void on_review(struct sched *s, struct sched_timer *t)
@@ -166,7 +166,7 @@ void cron_leave_gate(struct sched *s, struct cron_job *j)
     if (!j->is_at_gate) return;
     j->is_at_gate = false;
     sched_timer_cancel(s, &j->waiting);
-    gate_withdraw_all(s, j->job->text, PARTY_CRON);
+    replacement_withdraw_all(s, j->job->text, PARTY_CRON);
 }
 
 enum trigger_effect { TRIGGER_IS_REDUNDANT, TRIGGER_BEGINS, TRIGGER_IS_SKIPPED, TRIGGER_REPLACES };

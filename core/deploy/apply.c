@@ -3,7 +3,7 @@
 #include "core/cron/schedule.h"
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/kept_paths.h"
@@ -14,14 +14,14 @@
 #include "core/placement/queue/secrets.h"
 #include "core/record/instances.h"
 #include "core/record/record.h"
-#include "core/routes/passwords.h"
+#include "core/platform/network/routes/passwords.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/store/job_names.h"
 #include "core/tasks/kills.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
-#include "core/traffic/traffic.h"
+#include "core/platform/network/traffic/traffic.h"
 #include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
@@ -372,7 +372,7 @@ static struct surge_change surge_change_of(const struct deployment *d)
                                       d->update.diff.removed.n ? d->update.diff.removed.v[0]->instance_id : INT32_MAX };
 }
 
-/* The update must keep what its plan has promised: core/gate/surge.h. */
+/* The update must keep what its plan has promised: core/replace/surge.h. */
 static void note_promised_size(struct sched *s, const struct deployment *d)
 {
     struct surge_change change = surge_change_of(d);

@@ -5,7 +5,7 @@
 #include "core/placement/explain/stranded.h"
 #include "core/sched/command.h"
 #include "core/update/request.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 
 struct deployment {
     const struct api_deploy_request *request;

@@ -1,7 +1,7 @@
 /* exportJob and exportJobVersion: a version, a cron template, the active tasks of a job, or else what its record says,
  * as a job file. */
 #include "core/deploy/deploy.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/ranges.h"
 #include "core/jobspec/jobspec.h"

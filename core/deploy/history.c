@@ -2,7 +2,7 @@
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
 #include "core/deploy/openings.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/kept_paths.h"
 #include "core/jobspec/jobspec.h"

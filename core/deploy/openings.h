@@ -1,9 +1,9 @@
 /* What a deployment may open. Only a file opens anything: a version that returns keeps the present passwords, and
- * admits no environment that the job has ceased to allow. core/routes/passwords.h has the rule. */
+ * admits no environment that the job has ceased to allow. core/platform/network/routes/passwords.h has the rule. */
 #ifndef AURORA_CORE_DEPLOY_OPENINGS_H
 #define AURORA_CORE_DEPLOY_OPENINGS_H
 
-#include "core/routes/passwords.h"
+#include "core/platform/network/routes/passwords.h"
 
 /* The value of OPTION_ALLOW with only the environments that both configs allow; unset: none. `present` may be NULL. */
 struct str allow_of_both(const struct api_task_config *earlier, const struct api_task_config *present, struct arena *a);

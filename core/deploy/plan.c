@@ -1,7 +1,7 @@
 /* planJob: what applyJob would do, and whether the cluster has the quota and the capacity for it. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/jobs/surge_preview.h"
 #include "core/jobspec/jobspec.h"
 #include "core/placement/agents/agent_roster.h"
@@ -15,7 +15,7 @@
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
-#include "core/routes/routes.h"
+#include "core/platform/network/routes/routes.h"
 
 struct str deployment_error(const struct api_response *r, struct arena *a)
 {

@@ -6,7 +6,7 @@
 #include "core/jobs/commands.h"
 #include "core/record/facts.h"
 #include "core/record/record.h"
-#include "core/routes/routes.h"
+#include "core/platform/network/routes/routes.h"
 #include "core/sched/long_command.h"
 #include "core/sched/plan.h"
 #include "core/thrift/job_key.h"

@@ -1,7 +1,7 @@
 /* A file that changes nothing but `update`. No config has these settings, but drains, restarts and reverts use those of
  * the job's version. */
 #include "core/deploy/deployment.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/jobspec/jobspec.h"
 #include "core/record/record.h"
 #include "core/thrift/job_options.h"

@@ -1,5 +1,5 @@
 /* explain: which task or config it is about. core/placement/explain/explain.h does the rest. */
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/placement/explain/explain.h"

@@ -1,7 +1,7 @@
 /* createJob, addInstances, killTasks, restartShards, populateJobConfig. */
 #include "core/base/buf.h"
 #include "core/base/limits.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/per_agent_jobs.h"
@@ -12,7 +12,7 @@
 #include "core/tasks/creation.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_options.h"
-#include "core/routes/passwords.h"
+#include "core/platform/network/routes/passwords.h"
 
 #include <assert.h>
 

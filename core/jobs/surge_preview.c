@@ -3,7 +3,7 @@
 #include "core/jobs/surge_preview.h"
 
 #include "core/base/limits.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/jobs/checks.h"
 #include "core/placement/explain/earlier_plans.h"
 #include "core/quota/quota.h"
@@ -107,7 +107,7 @@ static void warn_of_missing_extra(struct command *c, const struct preview *x, co
     WARN(c, "update.surge: %s for an extra instance, so %s", what_it_lacks, result);
 }
 
-/* The extra gives its place up only while another instance is available: core/gate/surge.h. */
+/* The extra gives its place up only while another instance is available: core/replace/surge.h. */
 static void warn_of_shared_place(struct command *c, const struct preview *x, int32_t instance)
 {
     enum { TASK_EXTRA_AND_ANOTHER = 3 };

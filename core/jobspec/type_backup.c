@@ -1,4 +1,4 @@
-/* The field `data.backup`. core/offsite checks its schedule. */
+/* The field `data.backup`. core/platform/backup/offsite checks its schedule. */
 #include "core/jobspec/field.h"
 
 #include <math.h>

@@ -1,4 +1,5 @@
-/* The scripts that save and load a dump, and the config of the task in which one is loaded: core/transfer/README.md. */
+/* The scripts that save and load a dump, and the config of the task in which one is loaded:
+ * core/platform/backup/transfer/README.md. */
 #ifndef AURORA_CORE_LAUNCH_DUMP_SCRIPT_H
 #define AURORA_CORE_LAUNCH_DUMP_SCRIPT_H
 

@@ -1,4 +1,4 @@
-/* The Mesos task that packs or fills a volume: core/transfer/README.md. It belongs to no job. */
+/* The Mesos task that packs or fills a volume: core/platform/backup/transfer/README.md. It belongs to no job. */
 #ifndef AURORA_CORE_LAUNCH_TRANSFER_TASK_H
 #define AURORA_CORE_LAUNCH_TRANSFER_TASK_H
 
@@ -11,7 +11,7 @@
 #define PROBE_TASK_PREFIX LOADER_TASK_PREFIX "image."
 /* The task that removes a shared directory, or a copy of one. */
 #define DISCARD_TASK_PREFIX VOLUME_OPENER_PREFIX "discard."
-/* A transfer's script ends with this. The arguments are variables: mesos/transfer/program.h. */
+/* A transfer's script ends with this. The arguments are variables: mesos/agent/transfer/program.h. */
 #define TRANSFER_COMMAND "exec aurora-volume"
 
 /* In a receiver's last report, this precedes the layout that its archive has. */

@@ -1,7 +1,7 @@
 /* startMaintenance, drainHosts, slaDrainHosts, maintenanceStatus, endMaintenance. Each is a long command over the hosts
  * that it names, and answers with their modes. Unknown hosts are left out. */
 #include "core/base/limits.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/jobs/volume_commands.h"
 #include "core/maintenance/maintenance_impl.h"
 #include "core/sched/long_command.h"

@@ -102,7 +102,7 @@ struct str maintenance_waiting_for(const struct sched *s, struct str host, struc
     const struct replacement *shown = NULL;
     struct task_list l = store_host_current_tasks(s->store, host, LIMIT_STEP_DRAINS, a);
     for (uint32_t i = 0; i < l.n && !(shown && shown->is_stuck); i++) {
-        const struct replacement *r = gate_waiting(s, l.v[i], PARTY_DRAIN);
+        const struct replacement *r = replacement_waiting_for(s, l.v[i], PARTY_DRAIN);
         if (gate_why(r)) shown = r;
     }
     if (shown) return gate_explain(s, shown, a);
@@ -364,7 +364,7 @@ void maintenance_set_mode(struct sched *s, struct str host, enum api_maintenance
     if (!d || mode == API_MAINTENANCE_MODE_DRAINING) return;
 
     struct task_list l = store_host_current_tasks(s->store, host, store_host_active(s->store, host), &s->step.scratch);
-    for (uint32_t i = 0; i < l.n; i++) gate_withdraw(s, gate_waiting(s, l.v[i], PARTY_DRAIN));
+    for (uint32_t i = 0; i < l.n; i++) replacement_withdraw(s, replacement_waiting_for(s, l.v[i], PARTY_DRAIN));
     leave_drain(s, d);
 }
 

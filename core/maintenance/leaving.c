@@ -65,9 +65,9 @@ static bool stays_for_others(struct sched *s, const struct task *t, const struct
     return (n->request && drain_has_movable_tasks(s, t->slave_host)) || host_has_earlier_stage(s, t);
 }
 
-/* ---------------- the wish ---------------- */
+/* ---------------- the replacement ---------------- */
 
-static void review_wish(struct sched *s, struct replacement *r);
+static void review_request(struct sched *s, struct replacement *r);
 
 /* Whether the drain stops the task without asking: at its deadline, and a per-agent instance without limits at once. */
 static bool is_forced(const struct sched *s, const struct task *t, const struct notice *n)
@@ -89,17 +89,17 @@ static bool may_stop_without_successor(const struct api_host_maintenance_request
     return false;
 }
 
-static struct wish wish_for(struct sched *s, const struct task *t)
+static struct replacement_request request_for(struct sched *s, const struct task *t)
 {
-    static const struct wish_hooks hooks = { .review = review_wish };
+    static const struct replacement_hooks hooks = { .review = review_request };
     struct notice n = notice_for(s, t);
-    struct wish w = {
+    struct replacement_request w = {
         .cause = GATE_DRAIN, .task = t, .message = STR("Draining machine for maintenance."), .hooks = &hooks
     };
 
     /* Mesos does not say that it has called a maintenance off. It only stops announcing it. */
     if ((!n.request && !n.is_announced) || stays_for_others(s, t, &n)) {
-        w.turn = WISH_DROPPED;
+        w.turn = REPLACE_DROPPED;
         return w;
     }
 
@@ -127,24 +127,24 @@ static struct wish wish_for(struct sched *s, const struct task *t)
     return w;
 }
 
-static void review_wish(struct sched *s, struct replacement *r)
+static void review_request(struct sched *s, struct replacement *r)
 {
-    r->wish = wish_for(s, r->wish.task);
+    r->request = request_for(s, r->request.task);
 
     /* The announced maintenance may have been called off, so leave the stop to the next inverse offer. Only room,
      * secrets and consent cannot wait for that, since they expire. */
     bool is_urgent = r->room.hold || r->verdict == GATE_WAITS_FOR_ANSWER || r->verdict == GATE_WAITS_FOR_COORDINATOR;
-    if (r->wish.turn == WISH_NOW && !is_urgent && !store_maintenance(s->store, r->wish.task->slave_host))
-        r->wish.turn = WISH_DELAYED;
+    if (r->request.turn == REPLACE_NOW && !is_urgent && !store_maintenance(s->store, r->request.task->slave_host))
+        r->request.turn = REPLACE_DELAYED;
 }
 
 void maintenance_visit_task(struct sched *s, const struct task *t)
 {
-    struct wish w = wish_for(s, t);
-    if (w.turn == WISH_DROPPED)
-        gate_withdraw(s, gate_waiting(s, t, PARTY_DRAIN));
+    struct replacement_request w = request_for(s, t);
+    if (w.turn == REPLACE_DROPPED)
+        replacement_withdraw(s, replacement_waiting_for(s, t, PARTY_DRAIN));
     else
-        (void)gate_replace(s, &w);
+        (void)replacement_start(s, &w);
 }
 
 /* What a step cannot do is left for the next inverse offer. Hosts and tasks are taken from a random position on, so

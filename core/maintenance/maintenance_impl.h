@@ -2,7 +2,7 @@
 #ifndef AURORA_CORE_MAINTENANCE_MAINTENANCE_IMPL_H
 #define AURORA_CORE_MAINTENANCE_MAINTENANCE_IMPL_H
 
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/maintenance/maintenance.h"
 #include "core/sched/plan.h"
 

@@ -2,7 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/order.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/assign/policy.h"
 #include "core/placement/explain/earlier_plans.h"

@@ -1,6 +1,6 @@
 /* The places of a drain (plan.h) in words: for getPinnedInstances, and as the plan of slaDrainHosts. */
 #include "core/base/limits.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/maintenance/maintenance_impl.h"
 #include "core/maintenance/plan.h"
 #include "core/operation/migrations.h"

@@ -3,7 +3,7 @@
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/map.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/filter.h"
 #include "core/placement/fit/holds.h"
@@ -191,37 +191,38 @@ static bool lags_behind(const struct sched *s, const struct follower *f, const s
 static void review_catch_up(struct sched *s, struct replacement *r);
 static void note_catch_up(struct sched *s, struct replacement *r);
 
-static struct wish wish_to_catch_up(struct follower *f, const struct task *t, const struct api_host_attributes *host)
+static struct replacement_request request_to_catch_up(struct follower *f, const struct task *t,
+                                                      const struct api_host_attributes *host)
 {
-    static const struct wish_hooks hooks = { .review = review_catch_up, .on_stop = note_catch_up };
+    static const struct replacement_hooks hooks = { .review = review_catch_up, .on_stop = note_catch_up };
 
     /* Between its kill and its next task an instance does not count, so the gate would let others go. */
-    return (struct wish){ .cause = GATE_CATCH_UP,
-                          .turn = t->slave_id.p && f->replacing >= 0 ? WISH_DELAYED : WISH_NOW,
-                          .task = t,
-                          .message = STR("Killed to get the job's current version."),
-                          .successor = filter_host(host, f->config->api) ? f->config : NULL,
-                          .limits_from = f->config->api,
-                          .hooks = &hooks };
+    return (struct replacement_request){ .cause = GATE_CATCH_UP,
+                                         .turn = t->slave_id.p && f->replacing >= 0 ? REPLACE_DELAYED : REPLACE_NOW,
+                                         .task = t,
+                                         .message = STR("Killed to get the job's current version."),
+                                         .successor = filter_host(host, f->config->api) ? f->config : NULL,
+                                         .limits_from = f->config->api,
+                                         .hooks = &hooks };
 }
 
 static void review_catch_up(struct sched *s, struct replacement *r)
 {
-    const struct task *t = r->wish.task;
+    const struct task *t = r->request.task;
     const struct job *j = store_job_of(t);
     struct follower *f = find_follower(s, j);
     const struct api_host_attributes *host = store_numbered_host(s->store, t->instance_id);
     if (f && (f->is_outdated || long_command_of(s, f->key)))
-        r->wish.turn = WISH_DELAYED;
+        r->request.turn = REPLACE_DELAYED;
     else if (f && host && lags_behind(s, f, j, t))
-        r->wish = wish_to_catch_up(f, t, host);
+        r->request = request_to_catch_up(f, t, host);
     else
-        r->wish.turn = WISH_DROPPED;
+        r->request.turn = REPLACE_DROPPED;
 }
 
 static void note_catch_up(struct sched *s, struct replacement *r)
 {
-    const struct task *t = r->wish.task;
+    const struct task *t = r->request.task;
     struct follower *f = find_follower(s, store_job(s->store, task_job(t)));
 
     /* A pending task leaves a gap too, but it may go beside one whose stop takes longer. */
@@ -252,15 +253,15 @@ static void visit(struct sched *s, struct follower *f, const struct api_host_att
     }
 
     const char *why = why_misplaced(s, t, host);
-    struct replacement *r = gate_waiting(s, t, PARTY_CATCH_UP);
+    struct replacement *r = replacement_waiting_for(s, t, PARTY_CATCH_UP);
     if (why) {
         remove_instance(s, t, why);
     } else if (!lags_behind(s, f, j, t)) {
-        gate_withdraw(s, r);
-    } else if (!r || r->wish.successor != f->config) {
+        replacement_withdraw(s, r);
+    } else if (!r || r->request.successor != f->config) {
         /* A pending task is deleted, which brings the next visit. */
-        struct wish w = wish_to_catch_up(f, t, host);
-        r = gate_replace(s, &w);
+        struct replacement_request w = request_to_catch_up(f, t, host);
+        r = replacement_start(s, &w);
         if (!replacement_waits(r)) note_catch_up(s, r);
     }
 }

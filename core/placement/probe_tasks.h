@@ -1,4 +1,4 @@
-/* Where the probe of an image runs (core/gate/pulls.h). It uses only an offer that is held, and preempts nothing. */
+/* Where the probe of an image runs (core/replace/pulls.h). It uses only an offer that is held, and preempts nothing. */
 #ifndef AURORA_CORE_PLACEMENT_PROBE_TASKS_H
 #define AURORA_CORE_PLACEMENT_PROBE_TASKS_H
 

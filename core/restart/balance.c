@@ -1,6 +1,6 @@
 #include "core/restart/balance.h"
 
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/assign/policy.h"
 #include "core/placement/explain/earlier_plans.h"

@@ -2,8 +2,8 @@
 #include "core/restart/restart.h"
 
 #include "core/base/uuid.h"
-#include "core/gate/gate.h"
-#include "core/gate/surge.h"
+#include "core/replace/replace.h"
+#include "core/replace/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/ranges.h"
 #include "core/jobs/surge_preview.h"

@@ -2,7 +2,7 @@
 #include "core/restart/pace.h"
 
 #include "core/base/buf.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/jobs/ranges.h"
 #include "core/tasks/availability.h"
 
@@ -30,7 +30,7 @@ static void add_wait(struct buf *out, const struct sched *s, const struct job *j
     }
 
     const struct task *next = restart_next_task(s, j, r);
-    const char *why = gate_why(gate_waiting(s, next, PARTY_RESTART));
+    const char *why = gate_why(replacement_waiting_for(s, next, PARTY_RESTART));
     if (why) buf_addf(out, " Instance %d %s.", next->instance_id, why);
 
     if (!r->is_rebalance && !r->n_waiting && !r->n_current && !r->n_failed)

@@ -1,9 +1,9 @@
-/* Whether a restart has an extra instance (core/gate/surge.h). If there is no room, quota or time for one, the
+/* Whether a restart has an extra instance (core/replace/surge.h). If there is no room, quota or time for one, the
  * restart goes on without it, and says why. An extra that fails ends the restart. The only instance of a site goes
  * without it only for lack of room or quota. */
 #include "core/restart/restart.h"
 
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/jobs/ranges.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/kills.h"

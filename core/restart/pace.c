@@ -4,8 +4,8 @@
 
 #include "core/base/logline.h"
 #include "core/base/map.h"
-#include "core/gate/success.h"
-#include "core/gate/surge.h"
+#include "core/replace/success.h"
+#include "core/replace/surge.h"
 #include "core/jobs/ranges.h"
 #include "core/record/record.h"
 #include "core/restart/balance.h"
@@ -99,11 +99,11 @@ static void add_ids(struct api_range **v, uint32_t *n, const struct ranges *more
     *n = all.n;
 }
 
-/* ---------------- wishes ---------------- */
+/* ---------------- replacements ---------------- */
 
 static void on_look(struct sched *s, struct sched_timer *timer);
-static void review_wish(struct sched *s, struct replacement *wish);
-static void on_stop(struct sched *s, struct replacement *wish);
+static void review_request(struct sched *s, struct replacement *replacement);
+static void on_stop(struct sched *s, struct replacement *replacement);
 
 void pacer_look_within(struct sched *s, struct pacer *p, int64_t ms)
 {
@@ -112,20 +112,20 @@ void pacer_look_within(struct sched *s, struct pacer *p, int64_t ms)
 }
 
 /* For an instance that needs no stop any more. The failure that has led to a retry may have the batch's timestamp. */
-static struct wish wish_to_watch(struct pacer *p, const struct api_job_restart *r)
+static struct replacement_request request_to_watch(struct pacer *p, const struct api_job_restart *r)
 {
-    static const struct wish_hooks hooks = { review_wish, on_stop, pacer_on_news };
-    return (struct wish){ .cause = r->keeps_budget ? GATE_RESTART : GATE_SIZED_RESTART,
-                          .even_if_blocked = r->settings->even_if_blocked,
-                          .watch = { .is_wanted = true,
-                                     .ms = r->settings->watch_ms,
-                                     .needs_contact = true,
-                                     .since_ms = r->batch_ms + 1,
-                                     .counts_each_failure = r->is_rebalance,
-                                     .needs_edge = !r->settings->even_if_blocked,
-                                     .patience_ms = PATIENCE_MS },
-                          .hooks = &hooks,
-                          .arg = p };
+    static const struct replacement_hooks hooks = { review_request, on_stop, pacer_on_news };
+    return (struct replacement_request){ .cause = r->keeps_budget ? GATE_RESTART : GATE_SIZED_RESTART,
+                                         .even_if_blocked = r->settings->even_if_blocked,
+                                         .watch = { .is_wanted = true,
+                                                    .ms = r->settings->watch_ms,
+                                                    .needs_contact = true,
+                                                    .since_ms = r->batch_ms + 1,
+                                                    .counts_each_failure = r->is_rebalance,
+                                                    .needs_edge = !r->settings->even_if_blocked,
+                                                    .patience_ms = PATIENCE_MS },
+                                         .hooks = &hooks,
+                                         .arg = p };
 }
 
 int64_t restart_time_left_ms(const struct sched *s, const struct job *j, const struct api_job_restart *r)
@@ -140,10 +140,10 @@ int64_t restart_time_left_ms(const struct sched *s, const struct job *j, const s
                                    waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
 }
 
-static struct wish wish_to_restart(struct sched *s, struct pacer *p, const struct api_job_restart *r,
-                                   const struct task *t)
+static struct replacement_request request_to_restart(struct sched *s, struct pacer *p, const struct api_job_restart *r,
+                                                     const struct task *t)
 {
-    struct wish w = wish_to_watch(p, r);
+    struct replacement_request w = request_to_watch(p, r);
     w.task = t;
     w.message = arena_strf(&s->step.scratch, "Restarted by %.*s", STR_ARG(r->user));
     w.batch = r->settings->batch_size;
@@ -155,19 +155,19 @@ static struct wish wish_to_restart(struct sched *s, struct pacer *p, const struc
     return w;
 }
 
-static void review_wish(struct sched *s, struct replacement *wish)
+static void review_request(struct sched *s, struct replacement *replacement)
 {
-    const struct task *t = wish->wish.task;
+    const struct task *t = replacement->request.task;
     const struct api_job_restart *r = restart_running(store_job_of(t));
     if (!r || !ranges_have(r->waiting, r->n_waiting, t->instance_id)) {
-        wish->wish.turn = WISH_DROPPED;
+        replacement->request.turn = REPLACE_DROPPED;
         return;
     }
 
     /* Wait for the next batch, or for the next look to drop the surge. */
-    wish->wish = wish_to_restart(s, wish->wish.arg, r, t);
-    if (!s->connected || r->unfilled <= 0 || (wish->wish.surge.n && restart_surge_obstacle(s, r, t)))
-        wish->wish.turn = WISH_DELAYED;
+    replacement->request = request_to_restart(s, replacement->request.arg, r, t);
+    if (!s->connected || r->unfilled <= 0 || (replacement->request.surge.n && restart_surge_obstacle(s, r, t)))
+        replacement->request.turn = REPLACE_DELAYED;
 }
 
 /* Takes the instance from those that are waiting. */
@@ -180,24 +180,24 @@ static void count_turn(struct sched *s, struct api_job_restart *r, int32_t id)
 }
 
 /* The restart is stored in the transaction that stops the task. */
-static void on_stop(struct sched *s, struct replacement *wish)
+static void on_stop(struct sched *s, struct replacement *replacement)
 {
-    struct pacer *p = wish->wish.arg;
+    struct pacer *p = replacement->request.arg;
     struct arena *a = &s->step.scratch;
     struct api_job_restart *r = thrift_clone(&api_job_restart_desc, restart_running(store_job(s->store, p->key)), a);
-    count_turn(s, r, wish->instance);
+    count_turn(s, r, replacement->instance);
 
     struct ranges begun = { 0 };
-    ranges_add(&begun, wish->instance, wish->instance, a);
+    ranges_add(&begun, replacement->instance, replacement->instance, a);
     add_ids(&r->current, &r->n_current, &begun, a);
     restart_save(s, p->key, r);
 }
 
-void pacer_on_news(struct sched *s, struct replacement *wish)
+void pacer_on_news(struct sched *s, struct replacement *replacement)
 {
-    struct pacer *p = wish->wish.arg;
-    if (replacement_waits(wish)) pacer_look_within(s, p, 1);
-    if (!replacement_has_ended(wish)) return;
+    struct pacer *p = replacement->request.arg;
+    if (replacement_waits(replacement)) pacer_look_within(s, p, 1);
+    if (!replacement_has_ended(replacement)) return;
 
     const struct api_job_restart *r = restart_running(store_job(s->store, p->key));
     bool has_many = r && ranges_count(&(struct ranges){ .v = r->current, .n = r->n_current }) > MANY_WATCHED;
@@ -215,12 +215,12 @@ static bool has_finished(struct sched *s, const struct job *j, int32_t id)
 }
 
 /* The old task has left RUNNING in the step that restarted it, so an available task is a new one. */
-static enum replacement_stage watch_instance(struct sched *s, const struct job *j, int32_t id, const struct wish *w,
-                                             struct str *ret_why)
+static enum replacement_stage watch_instance(struct sched *s, const struct job *j, int32_t id,
+                                             const struct replacement_request *w, struct str *ret_why)
 {
-    struct replacement *wish = gate_follow(s, j, id, w);
-    enum replacement_stage stage = wish->stage;
-    if (replacement_has_ended(wish)) gate_withdraw(s, wish);
+    struct replacement *replacement = replacement_follow(s, j, id, w);
+    enum replacement_stage stage = replacement->stage;
+    if (replacement_has_ended(replacement)) replacement_withdraw(s, replacement);
 
     const struct task *t = store_job_instance(j, id);
     if (stage == STAGE_FAILED) *ret_why = watch_explain_failure(s, &w->watch, t);
@@ -235,7 +235,7 @@ static enum replacement_stage watch_instance(struct sched *s, const struct job *
 static bool watch_batch(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
     struct arena *a = &s->step.scratch;
-    struct wish w = wish_to_watch(p, r);
+    struct replacement_request w = request_to_watch(p, r);
     struct ranges watched = { 0 }, failed = { 0 };
     bool has_changed = false;
     for (int looks = 0; r->n_current && looks < WATCHED_AT_ONCE; looks++, s->step.sla_looks++) {
@@ -266,7 +266,7 @@ static bool must_be_stopped(const struct task *t)
     return t->status != API_SCHEDULE_STATUS_PENDING && !status_in(t->status, TASKS_STOPPING);
 }
 
-/* The wish is made again at the next look, when an extra that does not serve has given up its place. */
+/* The replacement is made again at the next look, when an extra that does not serve has given up its place. */
 static enum gate_verdict drop_surge(struct api_job_restart *r, const char *why)
 {
     r->uses_surge = false;
@@ -291,24 +291,24 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
                                       struct api_job_restart *r)
 {
     struct arena *a = &s->step.scratch;
-    struct wish w = wish_to_restart(s, p, r, t);
+    struct replacement_request w = request_to_restart(s, p, r, t);
     if (w.surge.n && fail_with_extra(s, r, t, false)) return GATE_WAITS_FOR_EXTRA;
 
     const char *obstacle = NULL;
     if (w.surge.n && t->status != API_SCHEDULE_STATUS_THROTTLED) obstacle = restart_surge_obstacle(s, r, t);
     if (obstacle) return drop_surge(r, obstacle);
 
-    struct replacement *wish = gate_waiting(s, t, PARTY_RESTART);
-    if (!wish || wish->verdict != GATE_WAITS_FOR_LAUNCH) wish = gate_replace(s, &w);
-    if (!replacement_waits(wish)) return GATE_ALLOWS;
+    struct replacement *replacement = replacement_waiting_for(s, t, PARTY_RESTART);
+    if (!replacement || replacement->verdict != GATE_WAITS_FOR_LAUNCH) replacement = replacement_start(s, &w);
+    if (!replacement_waits(replacement)) return GATE_ALLOWS;
 
-    enum gate_verdict v = wish->verdict;
+    enum gate_verdict v = replacement->verdict;
     if (v == GATE_WAITS_FOR_LOCK || v == GATE_WAITS_FOR_IMAGE) p->locked_ms = s->mono_ms;
     if (v == GATE_WAITS_FOR_SURGE_QUOTA) return drop_surge(r, "the role has no quota for an extra instance");
     if (v == GATE_WAITS_FOR_LAUNCH) {
         r->state = API_RESTART_STATE_ABORTED;
         r->cause = arena_strf(a, "before instance %d, which could not start again: %s", t->instance_id,
-                              buf_cstr(&wish->obstacle));
+                              buf_cstr(&replacement->obstacle));
         return v;
     }
 
@@ -322,7 +322,7 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
     if (awaits_extra && !restart_protects_site(s, r, t))
         return drop_surge(r, "no extra instance was available in time");
     r->state = API_RESTART_STATE_ABORTED;
-    r->cause = arena_strf(a, "before instance %d, which %s", t->instance_id, gate_why(wish));
+    r->cause = arena_strf(a, "before instance %d, which %s", t->instance_id, gate_why(replacement));
     return v;
 }
 
@@ -523,7 +523,7 @@ static void on_look(struct sched *s, struct sched_timer *timer)
     struct pacer *p = container_of(timer, struct pacer, timer);
     const struct job *j = store_job(s->store, p->key);
     if (!restart_running(j)) {
-        gate_withdraw_all(s, p->by_text.key, PARTY_RESTART);
+        replacement_withdraw_all(s, p->by_text.key, PARTY_RESTART);
         drop_pacer(s, p);
         return;
     }

@@ -19,8 +19,8 @@ struct pacer {
 };
 
 void pacer_look_within(struct sched *s, struct pacer *p, int64_t ms);
-/* A wish_hooks.on_news. */
-void pacer_on_news(struct sched *s, struct replacement *wish);
+/* A replacement_hooks.on_news. */
+void pacer_on_news(struct sched *s, struct replacement *replacement);
 /* For how much longer the engine may hold back the next instance. Time without Mesos does not count. */
 int64_t restart_time_left_ms(const struct sched *s, const struct job *j, const struct api_job_restart *r);
 /* The task that the running restart stops next; NULL: there is none, or it has not been chosen. */

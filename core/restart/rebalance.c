@@ -11,17 +11,17 @@ enum {
 
 static void forget_move(struct sched *s, struct pacer *p)
 {
-    gate_withdraw_all(s, p->by_text.key, PARTY_RESTART);
+    replacement_withdraw_all(s, p->by_text.key, PARTY_RESTART);
     balance_free(p->balance);
     p->balance = NULL;
     p->move = (struct api_instance_move){ 0 };
 }
 
-static void review_wish(struct sched *s, struct replacement *wish)
+static void review_request(struct sched *s, struct replacement *replacement)
 {
-    const struct api_job_restart *r = restart_running(store_job_of(wish->wish.task));
-    wish->wish.turn = s->connected ? WISH_NOW : WISH_DELAYED;
-    if (!r || !r->is_rebalance) wish->wish.turn = WISH_DROPPED;
+    const struct api_job_restart *r = restart_running(store_job_of(replacement->request.task));
+    replacement->request.turn = s->connected ? REPLACE_NOW : REPLACE_DELAYED;
+    if (!r || !r->is_rebalance) replacement->request.turn = REPLACE_DROPPED;
 }
 
 static void count_move(struct sched *s, const struct pacer *p, struct api_job_restart *r)
@@ -36,9 +36,9 @@ static void count_move(struct sched *s, const struct pacer *p, struct api_job_re
 }
 
 /* The move is stored in the transaction that stops the task. */
-static void on_stop(struct sched *s, struct replacement *wish)
+static void on_stop(struct sched *s, struct replacement *replacement)
 {
-    struct pacer *p = wish->wish.arg;
+    struct pacer *p = replacement->request.arg;
     const struct api_job_restart *stored = restart_running(store_job(s->store, p->key));
     struct api_job_restart *r = thrift_clone(&api_job_restart_desc, stored, &s->step.scratch);
     count_move(s, p, r);
@@ -60,23 +60,25 @@ static bool come_to_end(struct sched *s, struct pacer *p, struct api_job_restart
     return true;
 }
 
-static bool follow_wish(struct sched *s, struct pacer *p, struct api_job_restart *r, const struct replacement *wish)
+static bool follow_replacement(struct sched *s, struct pacer *p, struct api_job_restart *r,
+                               const struct replacement *replacement)
 {
     /* A coordinator may change its mind, and another target may have room. */
-    bool may_pass = wish->verdict == GATE_WAITS_FOR_COORDINATOR || wish->verdict == GATE_WAITS_FOR_ROOM;
-    bool is_in_vain = wish->verdict == GATE_WAITS_FOR_RIVAL || (wish->is_stuck && !may_pass);
-    int64_t left_ms = restart_time_left_ms(s, store_job_of(wish->wish.task), r);
+    bool may_pass = replacement->verdict == GATE_WAITS_FOR_COORDINATOR || replacement->verdict == GATE_WAITS_FOR_ROOM;
+    bool is_in_vain = replacement->verdict == GATE_WAITS_FOR_RIVAL || (replacement->is_stuck && !may_pass);
+    int64_t left_ms = restart_time_left_ms(s, store_job_of(replacement->request.task), r);
     if (is_in_vain || left_ms < 0)
-        return give_up(s, r, arena_textf(&s->step.scratch, "instance %d %s", wish->instance, gate_why(wish)));
+        return give_up(s, r,
+                       arena_textf(&s->step.scratch, "instance %d %s", replacement->instance, gate_why(replacement)));
 
-    if (wish->verdict == GATE_WAITS_FOR_ROOM) forget_move(s, p);
+    if (replacement->verdict == GATE_WAITS_FOR_ROOM) forget_move(s, p);
     pacer_look_within(s, p, p->balance ? left_ms + 1 : CHOICE_MS);
     return false;
 }
 
 static bool begin_move(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
-    static const struct wish_hooks hooks = { review_wish, on_stop, pacer_on_news };
+    static const struct replacement_hooks hooks = { review_request, on_stop, pacer_on_news };
 
     /* The search may have taken several steps. */
     const struct task *t = store_job_instance(j, p->move.instance);
@@ -88,11 +90,11 @@ static bool begin_move(struct sched *s, struct pacer *p, const struct job *j, st
 
     struct str message =
         arena_strf(&s->step.scratch, "Moved to %.*s by %.*s", STR_ARG(p->move.to_host), STR_ARG(r->user));
-    struct wish w = {
+    struct replacement_request w = {
         .cause = GATE_REBALANCE, .task = t, .message = message, .target = p->move.to_host, .hooks = &hooks, .arg = p
     };
-    const struct replacement *wish = gate_replace(s, &w);
-    if (replacement_waits(wish)) return follow_wish(s, p, r, wish);
+    const struct replacement *replacement = replacement_start(s, &w);
+    if (replacement_waits(replacement)) return follow_replacement(s, p, r, replacement);
     count_move(s, p, r);
     return true;
 }
@@ -107,8 +109,9 @@ bool rebalance_next(struct sched *s, struct pacer *p, const struct job *j, struc
     if (obstacle) return give_up(s, r, obstacle);
 
     if (p->move.has_instance) {
-        const struct replacement *wish = gate_waiting(s, store_job_instance(j, p->move.instance), PARTY_RESTART);
-        if (wish) return follow_wish(s, p, r, wish);
+        const struct replacement *replacement =
+            replacement_waiting_for(s, store_job_instance(j, p->move.instance), PARTY_RESTART);
+        if (replacement) return follow_replacement(s, p, r, replacement);
         forget_move(s, p);
     }
 

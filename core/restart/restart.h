@@ -13,7 +13,7 @@
 #ifndef AURORA_CORE_RESTART_RESTART_H
 #define AURORA_CORE_RESTART_RESTART_H
 
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/record/record.h"
 #include "core/sched/command.h"
 

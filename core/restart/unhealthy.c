@@ -3,7 +3,7 @@
 #include "core/restart/restart.h"
 
 #include "core/base/map.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/health.h"
 #include "core/thrift/job_options.h"
@@ -60,23 +60,23 @@ static const struct task *choose_next(struct sched *s, const struct job *j)
     return next;
 }
 
-static void review_wish(struct sched *s, struct replacement *r)
+static void review_request(struct sched *s, struct replacement *r)
 {
-    if (choose_next(s, store_job_of(r->wish.task)) != r->wish.task) r->wish.turn = WISH_DROPPED;
+    if (choose_next(s, store_job_of(r->request.task)) != r->request.task) r->request.turn = REPLACE_DROPPED;
 }
 
 static void restart_next(struct sched *s, const struct job *j)
 {
-    static const struct wish_hooks hooks = { .review = review_wish };
+    static const struct replacement_hooks hooks = { .review = review_request };
     const struct task *t = choose_next(s, j);
-    if (gate_waiting(s, t, PARTY_UNHEALTHY)) return;
+    if (replacement_waiting_for(s, t, PARTY_UNHEALTHY)) return;
 
-    gate_withdraw_all(s, j->text, PARTY_UNHEALTHY);
+    replacement_withdraw_all(s, j->text, PARTY_UNHEALTHY);
     if (!t) return;
-    struct wish w = { .cause = GATE_UNHEALTHY, .task = t, .hooks = &hooks };
+    struct replacement_request w = { .cause = GATE_UNHEALTHY, .task = t, .hooks = &hooks };
     w.message = arena_strf(&s->step.scratch, "Restarted after being unhealthy for %.10g s (health.restart_after).",
                            restart_after_ms(t) / 1000.0);
-    (void)gate_replace(s, &w);
+    (void)replacement_start(s, &w);
 }
 
 static void forget_job(struct sched *s, struct ailing_job *a)

@@ -59,7 +59,7 @@ enum sched_event_type {
     EV_TIERS,           /* sched_set_tiers() was called */
     EV_NOTIFIED,        /* a notification was delivered: store_notified() changes */
     EV_RECORD,          /* the server saves a record: core/store/feature_records.h */
-    EV_TRANSFER,        /* an end of a volume's transfer has made a request: core/transfer/transfer.h */
+    EV_TRANSFER,        /* an end of a volume's transfer has made a request: core/platform/backup/transfer/transfer.h */
     EV_VOLUME_USE,      /* an agent's machine has reported how full its volumes are */
     EV_FULL_DISK,       /* an agent's machine has reported that its disk is full: core/tasks/full_disks.c */
 };
@@ -210,8 +210,8 @@ enum effect_type {
     EFFECT_REVIVE, /* asks the master to offer at once what is free; it has no data */
     EFFECT_COORDINATOR,
     EFFECT_SECRETS,
-    EFFECT_CERTIFICATE, /* core/certificates/certificates.h */
-    EFFECT_OFFSITE,     /* core/offsite/offsite.h */
+    EFFECT_CERTIFICATE, /* core/platform/network/certificates/certificates.h */
+    EFFECT_OFFSITE,     /* core/platform/backup/offsite/offsite.h */
     EFFECT_REPLY,
     EFFECT_TYPES
 };

@@ -2,7 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/placement/queue/secrets.h"
-#include "core/release/release.h"
+#include "core/platform/apps/release/release.h"
 #include "core/sched/plan.h"
 #include "core/secrets/deleted.h"
 #include "core/secrets/users.h"

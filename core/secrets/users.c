@@ -2,7 +2,7 @@
 
 #include "core/launch/plan.h"
 #include "core/record/facts.h"
-#include "core/routes/passwords.h"
+#include "core/platform/network/routes/passwords.h"
 #include "core/thrift/job_key.h"
 
 /* The unit of work is a look at one task. */

@@ -2,9 +2,9 @@
 #include "core/base/order.h"
 #include "core/status/status.h"
 
-#include "core/gate/success.h"
+#include "core/replace/success.h"
 
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/launch/wall.h"
 #include "core/record/record.h"
 #include "core/status/older_secrets.h"

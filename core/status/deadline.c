@@ -4,7 +4,7 @@
 #include "core/status/status.h"
 
 #include "core/base/order.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/tasks/pulling.h"
 #include "core/tasks/status.h"
 #include "core/volumes/copies.h"

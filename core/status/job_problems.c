@@ -3,7 +3,7 @@
 #include "core/status/status.h"
 
 #include "core/base/text.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/per_agent/per_agent.h"
 #include "core/placement/placement.h"
 #include "core/record/record.h"
@@ -17,7 +17,7 @@
 #include "core/tasks/status_message.h"
 #include "core/tasks/unconfirmed.h"
 #include "core/thrift/task_messages.h"
-#include "core/traffic/traffic.h"
+#include "core/platform/network/traffic/traffic.h"
 #include "core/update/engine.h"
 #include "core/volumes/copies.h"
 #include "core/volumes/volume_use.h"

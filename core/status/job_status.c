@@ -1,6 +1,6 @@
 /* getJobStatus. */
 #include "core/cron/cron.h"
-#include "core/gate/success.h"
+#include "core/replace/success.h"
 #include "core/jobs/checks.h"
 #include "core/launch/names.h"
 #include "core/launch/plan.h"

@@ -1,10 +1,11 @@
-/* The methods through which the edges report requests, and users read them (core/traffic/traffic.h). */
+/* The methods through which the edges report requests, and users read them
+ * (core/platform/network/traffic/traffic.h). */
 #include "core/status/status.h"
 
 #include "core/base/limits.h"
 #include "core/status/problems.h"
 #include "core/thrift/job_key.h"
-#include "core/traffic/traffic.h"
+#include "core/platform/network/traffic/traffic.h"
 #include "core/update/update.h"
 #include "core/usage/rows.h"
 

@@ -2,7 +2,7 @@
  * record gives it. The store's counters and the latest terminal tasks decide, so the size of a job hardly matters. */
 #include "core/status/status.h"
 
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/per_agent/per_agent.h"
 #include "core/record/record.h"
 #include "core/status/secret_watch.h"

@@ -83,7 +83,7 @@ struct task {
     const struct task_event *events; /* oldest first */
     uint32_t n_events;
     bool unhealthy; /* the latest health event says so */
-    bool is_extra;  /* its first event says so: core/gate/surge.h */
+    bool is_extra;  /* its first event says so: core/replace/surge.h */
     const struct assigned_port *ports;
     uint32_t n_ports;
     struct slot *slot; /* for the store only: its place, as long as this is the present version */

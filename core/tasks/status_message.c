@@ -104,7 +104,8 @@ struct str status_message(const struct status_update *u, const struct task *t, s
             STR_ARG(text));
     }
 
-    /* An agent names only the sum: "Disk usage (130MB) exceeds quota (128MB)". mesos/output/watch.c adds the rest. */
+    /* An agent names only the sum: "Disk usage (130MB) exceeds quota (128MB)". mesos/agent/output/watch.c adds the
+     * rest. */
     if (is_out_of_disk && str_has_suffix(u->message, STR("B)"))) {
         struct str text = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES / 2);
         return arena_strf(a,

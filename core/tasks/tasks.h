@@ -39,7 +39,7 @@ bool task_moves_if_drained(const struct task *t);
 
 /* Inserts new PENDING tasks. The caller has checked that no active task has one of these instance ids. */
 void tasks_insert(struct sched *s, struct config *config, const int32_t *instance_ids, uint32_t n, const char *cause);
-/* The same for an extra instance (core/gate/surge.h). Its successors are extras too. */
+/* The same for an extra instance (core/replace/surge.h). Its successors are extras too. */
 void task_insert_extra(struct sched *s, struct config *config, int32_t instance);
 /* Turns an extra into a regular instance. Its state does not change, so no feature hears of it. */
 void task_make_regular(struct sched *s, const struct task *t);

@@ -1,7 +1,7 @@
 #include "core/update/blocked.h"
 
-#include "core/gate/gate.h"
-#include "core/gate/surge.h"
+#include "core/replace/replace.h"
+#include "core/replace/surge.h"
 #include "core/placement/fit/filter.h"
 #include "core/placement/fit/fit.h"
 #include "core/quota/quota.h"
@@ -28,7 +28,7 @@ bool job_is_blocked(struct sched *s, const struct api_job_key *key)
         return false;
 
     const struct replacement *holdup = gate_holdup(s, j->text);
-    if (update_is_stuck(s, j) || (holdup && holdup->wish.cause != GATE_DRAIN)) return true;
+    if (update_is_stuck(s, j) || (holdup && holdup->request.cause != GATE_DRAIN)) return true;
 
     uint32_t n_pending = j->n_in[API_SCHEDULE_STATUS_PENDING];
     const struct task *t = NULL;

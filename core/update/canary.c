@@ -6,7 +6,7 @@
 #include "core/tasks/stop_cause.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_options.h"
-#include "core/traffic/traffic.h"
+#include "core/platform/network/traffic/traffic.h"
 #include "core/update/in_place.h"
 
 enum { SHOWN_MESSAGE_BYTES = 200 };

@@ -1,4 +1,4 @@
-/* Finds out what one instance needs, and asks the engine (core/gate) for it. */
+/* Finds out what one instance needs, and asks the engine (core/replace) for it. */
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/placement.h"
 #include "core/store/task.h"
@@ -45,24 +45,24 @@ static struct watch watch_of(const struct sched *s, const struct instance *i)
     return w;
 }
 
-static struct wish wish_to_watch(const struct sched *s, struct instance *i)
+static struct replacement_request wish_to_watch(const struct sched *s, struct instance *i)
 {
-    static const struct wish_hooks hooks = { review_wish, on_stop, on_news };
-    return (struct wish){ .cause = i->updater->cause,
-                          .even_if_blocked = i->updater->even_if_blocked,
-                          .watch = watch_of(s, i),
-                          .hooks = &hooks,
-                          .arg = i };
+    static const struct replacement_hooks hooks = { review_wish, on_stop, on_news };
+    return (struct replacement_request){ .cause = i->updater->cause,
+                                         .even_if_blocked = i->updater->even_if_blocked,
+                                         .watch = watch_of(s, i),
+                                         .hooks = &hooks,
+                                         .arg = i };
 }
 
 /* The limits are those that the job will have; a rollback returns to the earlier ones. If the update has no such
  * configuration because it only removes the instance, they are the task's own. */
-static struct wish wish_to_replace(struct sched *s, struct instance *i, const struct task *t)
+static struct replacement_request wish_to_replace(struct sched *s, struct instance *i, const struct task *t)
 {
     struct updater *u = i->updater;
     const struct api_instance_task_config *state =
         u->forward ? u->details->update->instructions->desired_state : i->range->before;
-    struct wish w = wish_to_watch(s, i);
+    struct replacement_request w = wish_to_watch(s, i);
     w.task = t;
     w.message = arena_strf(&s->step.scratch, MESSAGE_UPDATE_KILL "%.*s", STR_ARG(u->details->update->summary->key->id));
     w.successor = i->target;
@@ -82,16 +82,16 @@ const struct room_wait *instance_room(const struct instance *i)
 
 void instance_withdraw(struct sched *s, struct instance *i)
 {
-    gate_withdraw(s, i->wish);
+    replacement_withdraw(s, i->wish);
     i->wish = NULL;
     i->is_queued = false;
 }
 
 void instance_queue(struct sched *s, struct instance *i, const struct task *t)
 {
-    struct wish w = wish_to_replace(s, i, t);
-    w.turn = WISH_COLLECTS;
-    i->wish = gate_replace(s, &w);
+    struct replacement_request w = wish_to_replace(s, i, t);
+    w.turn = REPLACE_COLLECTS;
+    i->wish = replacement_start(s, &w);
     i->is_queued = true;
 }
 
@@ -128,20 +128,21 @@ void update_remove_stats(struct sched *s, const struct api_job_key *job)
 }
 
 /* Only an update with limits has events and metrics about them. */
-static bool has_limits(struct sched *s, const struct wish *w)
+static bool has_limits(struct sched *s, const struct replacement_request *w)
 {
     struct gate_limits limits = gate_limits_of(s, w);
     return limits.policy || limits.max_unavailable.amount || limits.surge.n;
 }
 
 /* The wish for an attempt that is about to be made. `is_counted`: it is not merely due to news. */
-static struct wish prepare_attempt(struct sched *s, struct instance *i, const struct task *t, bool is_counted)
+static struct replacement_request prepare_attempt(struct sched *s, struct instance *i, const struct task *t,
+                                                  bool is_counted)
 {
     struct updater *u = i->updater;
     watch_once_review(s, u, true);
-    struct wish w = wish_to_replace(s, i, t);
+    struct replacement_request w = wish_to_replace(s, i, t);
     if (extras_delay_stop(s, i, t) || restore_spares(s, u, t)) {
-        w.turn = WISH_DELAYED;
+        w.turn = REPLACE_DELAYED;
         return w;
     }
 
@@ -159,26 +160,26 @@ static struct wish prepare_attempt(struct sched *s, struct instance *i, const st
 static void note_wait(struct sched *s, struct instance *i)
 {
     const struct replacement *r = i->wish;
-    if (r->wish.turn != WISH_NOW) return;
+    if (r->request.turn != REPLACE_NOW) return;
     set_gate(i, r->verdict);
     if (r->verdict == GATE_WAITS_FOR_POLICY) progress_await_uptime(s, i);
     if (r->verdict == GATE_WAITS_FOR_LOCK || r->verdict == GATE_WAITS_FOR_IMAGE) progress_await_operation(i);
 
     /* An image that cannot be pulled fails the update, as its task would have. A rollback keeps trying. */
     if (r->pull_has_failed && i->updater->forward && !i->updater->deadline_passed) progress_give_up(s, i->updater);
-    progress_await_recovery(s, i, r->wish.task);
+    progress_await_recovery(s, i, r->request.task);
 }
 
 static void on_stop(struct sched *s, struct replacement *r)
 {
-    struct instance *i = r->wish.arg;
+    struct instance *i = r->request.arg;
     struct updater *u = i->updater;
-    const struct task *t = r->wish.task;
-    if (has_limits(s, &r->wish)) {
+    const struct task *t = r->request.task;
+    if (has_limits(s, &r->request)) {
         update_instance_event(s, u->details, i->id, u->actions->working, SLA_PASSED);
         count_sla(s, i, "success");
     }
-    if (r->wish.surge.n && !u->n_ended) progress_made(s, u); /* the extras have passed their watch */
+    if (r->request.surge.n && !u->n_ended) progress_made(s, u); /* the extras have passed their watch */
     if (t->slave_id.p && i->target && instance_fits_in_place(t->config->api, i->target->api))
         placement_keep_agent(s, task_job(t), i->id, t->slave_id);
 
@@ -188,9 +189,9 @@ static void on_stop(struct sched *s, struct replacement *r)
 
 static void replace_task(struct sched *s, struct instance *i, const struct task *t)
 {
-    struct wish w = prepare_attempt(s, i, t, true);
+    struct replacement_request w = prepare_attempt(s, i, t, true);
     i->is_queued = false;
-    i->wish = gate_replace(s, &w);
+    i->wish = replacement_start(s, &w);
     if (replacement_waits(i->wish))
         note_wait(s, i);
     else
@@ -205,7 +206,7 @@ static bool is_interrupted(const struct sched *s, const struct updater *u)
 
 static void review_wish(struct sched *s, struct replacement *r)
 {
-    struct instance *i = r->wish.arg;
+    struct instance *i = r->request.arg;
     if (!i->working) return;
 
     /* No change of a task tells that no edge can reach an extra. */
@@ -213,24 +214,24 @@ static void review_wish(struct sched *s, struct replacement *r)
         i->updater->extras.have_changed = true;
 
     /* If the instance needs anything else now, or must be deferred, on_news() has the updater see to it. */
-    const struct task *t = r->wish.task;
+    const struct task *t = r->request.task;
     enum instance_verdict v = instance_needs(s, i, t);
     if (v != INSTANCE_KILL || !deferral_allows(s, i, t, v) || is_interrupted(s, i->updater)) {
-        r->wish.turn = WISH_DELAYED;
+        r->request.turn = REPLACE_DELAYED;
         return;
     }
 
     set_gate(i, GATE_ALLOWS);
     progress_end_wait(s, i);
-    r->wish = prepare_attempt(s, i, t, r->is_retry);
+    r->request = prepare_attempt(s, i, t, r->is_retry);
 }
 
 static void on_news(struct sched *s, struct replacement *r)
 {
-    struct instance *i = r->wish.arg;
+    struct instance *i = r->request.arg;
     if (i->is_deferred) {
         deferral_wake(s, i);
-    } else if (replacement_waits(r) && r->wish.turn == WISH_NOW) {
+    } else if (replacement_waits(r) && r->request.turn == REPLACE_NOW) {
         note_wait(s, i);
         update_wake(s, i->updater->owner);
     } else {
@@ -327,8 +328,8 @@ static bool is_displaced(struct sched *s, const struct instance *i, const struct
 static void follow_task(struct sched *s, struct instance *i)
 {
     if (i->wish && !replacement_waits(i->wish) && !replacement_has_ended(i->wish)) return;
-    struct wish w = wish_to_watch(s, i);
-    i->wish = gate_follow(s, store_job_of(instance_task(s, i)), i->id, &w);
+    struct replacement_request w = wish_to_watch(s, i);
+    i->wish = replacement_follow(s, store_job_of(instance_task(s, i)), i->id, &w);
 }
 
 void instance_act(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)

@@ -1,7 +1,7 @@
 /* startJobUpdate, getJobUpdateDiff. */
 #include "core/base/limits.h"
 #include "core/base/uuid.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/quota/quota.h"
@@ -9,11 +9,11 @@
 #include "core/sched/long_command.h"
 #include "core/sched/read.h"
 #include "core/thrift/job_options.h"
-#include "core/traffic/traffic.h"
+#include "core/platform/network/traffic/traffic.h"
 #include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
-#include "core/routes/passwords.h"
+#include "core/platform/network/routes/passwords.h"
 
 /* ---------------- getJobUpdateDiff ---------------- */
 

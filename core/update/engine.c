@@ -4,7 +4,7 @@
 #include "core/update/engine.h"
 
 #include "core/base/limits.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/placement/fit/holds.h"
 #include "core/placement/fit/retained.h"
 #include "core/store/task.h"

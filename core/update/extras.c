@@ -1,10 +1,11 @@
-/* What surge (core/gate/surge.h) means for an update: how many extras it wants, and that their failures are its own. */
-#include "core/gate/surge.h"
+/* What surge (core/replace/surge.h) means for an update: how many extras it wants, and that their failures are its
+ * own. */
+#include "core/replace/surge.h"
 #include "core/record/instances.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/stop_cause.h"
 #include "core/tasks/tasks.h"
-#include "core/traffic/traffic.h"
+#include "core/platform/network/traffic/traffic.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
 

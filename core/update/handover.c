@@ -1,9 +1,9 @@
 /* With `update.surge`, a worker that is slow to stop hands its instance over, so that its successor need not wait.
- * The old task becomes an extra (core/gate/surge.h), and so an instance still has only one task. It applies to the
+ * The old task becomes an extra (core/replace/surge.h), and so an instance still has only one task. It applies to the
  * updates of releases, and all that it knows is in the store. */
 #include "core/update/update.h"
 
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/placement/fit/holds.h"
 #include "core/quota/quota.h"
 #include "core/store/config_ports.h"

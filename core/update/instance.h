@@ -3,7 +3,7 @@
 #ifndef AURORA_CORE_UPDATE_INSTANCE_H
 #define AURORA_CORE_UPDATE_INSTANCE_H
 
-#include "core/gate/wish.h"
+#include "core/replace/replacement.h"
 
 enum instance_verdict {
     INSTANCE_WAIT,  /* for the next change of the task */

@@ -1,6 +1,6 @@
 /* What a rolling update is waiting for, and the deadline that ends the wait. */
 #include "core/base/buf.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/placement/placement.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/health.h"
@@ -8,7 +8,7 @@
 #include "core/tasks/launch_failures.h"
 #include "core/thrift/job_options.h"
 #include "core/tasks/pulling.h"
-#include "core/traffic/traffic.h"
+#include "core/platform/network/traffic/traffic.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
 #include "core/volumes/copies.h"
@@ -47,7 +47,7 @@ void progress_await_shutdown(struct sched *s, struct instance *i, const struct t
 /* The gate is asked with a backoff, so its consent may come that much later. */
 void progress_await_uptime(struct sched *s, struct instance *i)
 {
-    const struct wish *w = &i->wish->wish;
+    const struct replacement_request *w = &i->wish->request;
     int64_t uptime_ms = sla_uptime_wait_ms(s, w->task, gate_limits_of(s, w).policy);
     if (uptime_ms) i->wait_ends_ms = i->updater->progress_ms + uptime_ms + i->wish->policy_delay_ms;
 }

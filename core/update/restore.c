@@ -135,7 +135,7 @@ static bool replacement_is_near(struct sched *s, const struct updater *u)
         if (!replacement_waits(r) || r->verdict >= GATE_WAITS_FOR_QUOTA || task_runs_healthy(t)) continue;
 
         /* A task that is spared because it may recover gets its turn when that doubt ends. */
-        if (r->wish.turn == WISH_NOW || (t->unhealthy && !doubt_is_late(s, u, t))) return true;
+        if (r->request.turn == REPLACE_NOW || (t->unhealthy && !doubt_is_late(s, u, t))) return true;
     }
     return false;
 }

@@ -44,7 +44,7 @@ static bool may_remove_early(const struct updater *u)
     return u->forward ? u->plan.total > u->plan.end[PLAN_CHANGE] : u->plan.end[PLAN_CREATE] > 0;
 }
 
-void room_count_on_surplus(struct sched *s, struct updater *u, struct wish *w)
+void room_count_on_surplus(struct sched *s, struct updater *u, struct replacement_request *w)
 {
     /* One instance at a time, or two would count on the same removal. */
     if (!may_remove_early(u) || u->n_working > u->n_waiting + 1) return;

@@ -1,7 +1,7 @@
 #include "core/update/updater_impl.h"
 
 #include "core/base/buf.h"
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/store/update_status.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/thrift.h"
@@ -46,7 +46,7 @@ static struct instance *instance_get(struct updater *u, int32_t id)
 static void instance_drop(struct sched *s, struct instance *i)
 {
     struct updater *u = i->updater;
-    gate_abandon(s, i->wish);
+    replacement_abandon(s, i->wish);
     if (i->changed) DL_DELETE(u->changed, i);
     if (i->target) config_unref(i->target);
     HASH_DEL(u->instances, i);

@@ -5,7 +5,7 @@
 #define AURORA_CORE_UPDATE_UPDATER_IMPL_H
 
 #include "core/base/buf.h"
-#include "core/gate/gate.h"
+#include "core/replace/replace.h"
 #include "core/update/instance.h"
 #include "core/update/plan.h"
 #include "core/update/strategy.h"
@@ -218,7 +218,7 @@ bool room_is_missing(struct sched *s, const struct instance *i, const struct tas
 /* Whether the update may go on without such an instance. */
 bool room_excuses(struct sched *s, const struct instance *i);
 /* Lets the request count on the room of instances that the update removes, if these may go early. */
-void room_count_on_surplus(struct sched *s, struct updater *u, struct wish *w);
+void room_count_on_surplus(struct sched *s, struct updater *u, struct replacement_request *w);
 /* For an updater that would have to wait. Returns whether it has begun a removal out of turn. */
 bool room_remove_early(struct sched *s, struct updater *u);
 

@@ -1,10 +1,10 @@
 /* The update of a release watches a version once. After one task has lasted the whole watch, and has then passed a
  * check, the others need only pass theirs; the verdict at the release's end watches them together. The release says so
  * in the job's record (ReleaseWatch in storage.thrift). */
-#include "core/gate/surge.h"
+#include "core/replace/surge.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/task_routes.h"
-#include "core/traffic/traffic.h"
+#include "core/platform/network/traffic/traffic.h"
 #include "core/update/updater_impl.h"
 
 enum { SHORT_WATCH_MS = 5000 };

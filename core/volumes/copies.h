@@ -1,5 +1,5 @@
 /* The several volumes of one instance, and what placement and the commands on volumes must know of the transfers that
- * make them. core/transfer/README.md has the rules. */
+ * make them. core/platform/backup/transfer/README.md has the rules. */
 #ifndef AURORA_CORE_VOLUMES_COPIES_H
 #define AURORA_CORE_VOLUMES_COPIES_H
 

@@ -304,13 +304,13 @@ Each cause has its checks. [Keeping services up](../availability.md) explains th
 
 
 def stops() -> str:
-    text = source("core/gate/causes.def")
+    text = source("core/replace/causes.def")
     checks = re.findall(rf"^CHECK\((\w+), {STRING}, {STRING}\)$", text, re.M)
     rivals = re.findall(rf"^RIVAL\((\w+), {STRING}\)$", text, re.M)
     rows = [[cause, ", ".join(head for name, head, _ in checks if name in check_names.split(" | ")) or "none",
              "; ".join(words for name, words in rivals if name in rival_names.split(" | "))]
             for check_names, rival_names, cause in re.findall(rf'^CAUSE\(.*", ([\w| ]+), ([\w| ]+), {STRING}\)$', text, re.M)]
-    return (NOTE.format("core/gate/causes.def") + STOPS + table(["cause", "checks", "yields to"], rows) +
+    return (NOTE.format("core/replace/causes.def") + STOPS + table(["cause", "checks", "yields to"], rows) +
             table(["check", "what must hold"], [check[1:] for check in checks]))
 
 

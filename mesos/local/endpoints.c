@@ -7,7 +7,7 @@
 #include "mesos/local/agent/run.h"
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/testing/controls.h"
-#include "mesos/output/arrivals.h"
+#include "mesos/agent/output/arrivals.h"
 
 #include <cjson/cJSON.h>
 #include <stdlib.h>

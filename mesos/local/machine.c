@@ -1,7 +1,7 @@
 #include "mesos/local/machine.h"
 
 #include "core/launch/agent_facts.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <math.h>
 #include <sys/statvfs.h>

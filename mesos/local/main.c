@@ -10,8 +10,8 @@
 #include "mesos/local/agent/disk/transfer.h"
 #include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/local/agent/process/cgroups.h"
-#include "mesos/output/program.h"
-#include "mesos/transfer/program.h"
+#include "mesos/agent/output/program.h"
+#include "mesos/agent/transfer/program.h"
 
 #include <assert.h>
 #include <fcntl.h>

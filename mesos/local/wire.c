@@ -10,8 +10,8 @@
 #include "mesos/local/endpoints.h"
 #include "mesos/local/machine.h"
 #include "mesos/local/private.h"
-#include "mesos/output/arrivals.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/arrivals.h"
+#include "mesos/agent/output/paths.h"
 #include "mesos/proto.h"
 #include "net/tls.h"
 

@@ -1,5 +1,5 @@
 /* What aurora-names does with messages. The input is a series of them, framed as over TCP. */
-#include "mesos/names/last_answers.h"
+#include "mesos/agent/names/last_answers.h"
 
 #include <assert.h>
 #include <stdlib.h>

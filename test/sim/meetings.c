@@ -2,7 +2,7 @@
 #include "core/record/record.h"
 #include "core/status/problems.h"
 #include "core/tasks/status.h"
-#include "core/transfer/transfer_impl.h"
+#include "core/platform/backup/transfer/transfer_impl.h"
 #include "test/sim/lib/pairs_shop.h"
 
 #include <setjmp.h>

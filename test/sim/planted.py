@@ -92,9 +92,9 @@ SCHEDULER_BUGS = {
     "lease-outlasts-grants": (LEASE, {"l->until_ms = h->": "l->until_ms = 2000 + h->"}),
 }
 
-BUDGET, SURGE, CONSENT = "core/gate/budget.c", "core/gate/surge.c", "core/gate/coordinator.c"
+BUDGET, SURGE, CONSENT = "core/replace/budget.c", "core/replace/surge.c", "core/replace/coordinator.c"
 HOLDS, HOLD_STATES = "core/placement/fit/holds.c", "core/placement/fit/hold_states.c"
-TRANSFER, ORDER = "core/transfer/transfer.c", "core/release/order.c"
+TRANSFER, ORDER = "core/platform/backup/transfer/transfer.c", "core/platform/apps/release/order.c"
 # name: (simulation, the rule that must catch it, bug). The rules of the model itself are always checked.
 CORE_BUGS = {
     "budget-one-too-large": ("causes", "budget", (BUDGET, {" + 1 - recovering;": " - recovering;"})),
@@ -107,7 +107,7 @@ CORE_BUGS = {
     ),
     "stop-without-extra": ("causes", "surge", (SURGE, {"c->covering > c->down": "c->covering >= c->down"})),
     "extra-leaves-early": ("causes", "surge", (SURGE, {" && needed-- <= 0 && !needs_last_stand_in(s, j)": ""})),
-    "secret-not-read": ("causes", "successor", ("core/gate/successor.c", {"if (!secrets.n)": "if (true)"})),
+    "secret-not-read": ("causes", "successor", ("core/replace/successor.c", {"if (!secrets.n)": "if (true)"})),
     "successor-keeps-nothing": (
         "causes", "room", (HOLDS, {"== KEEPS_NOTHING ||": "== KEEPS_NOTHING || h->state == HOLD_COMMITTED ||"}),
     ),
@@ -121,13 +121,13 @@ CORE_BUGS = {
         "releases", "rows", ("core/operation/lock.c", {"STR_ARG(key->environment)": "STR_ARG(key->role)"}),
     ),
     "dump-holds-no-lock": (
-        "releases", "waits", ("core/transfer/turns.c", {"dump) return true;": "dump) return false;"}),
+        "releases", "waits", ("core/platform/backup/transfer/turns.c", {"dump) return true;": "dump) return false;"}),
     ),
     "force-restarts-nothing": (
-        "releases", "success", ("core/release/forward.c", {"terms.forced_by = x->release->number;": ";"}),
+        "releases", "success", ("core/platform/apps/release/forward.c", {"terms.forced_by = x->release->number;": ";"}),
     ),
     "lock-is-never-dropped": (
-        "releases", "ends", ("core/gate/outages.c", {"return c->claim.state == LOCK_QUEUED &&": "return true ||"}),
+        "releases", "ends", ("core/replace/outages.c", {"return c->claim.state == LOCK_QUEUED &&": "return true ||"}),
     ),
     "checksum-ignored": ("causes", "data", (TRANSFER, {"sender->stream_sum != receiver->stream_sum": "false"})),
     "volume-not-switched": ("causes", "data", (TRANSFER, {"volume_put_first(s, target);": ""})),
@@ -136,7 +136,7 @@ CORE_BUGS = {
     ),
     "leavers-always-stop-last": ("releases", "room", (ORDER, {"make_room(p, j, wave);": ""})),
     "database-left-on-old-version": (
-        "releases", "data", ("core/release/backward.c", {"if (!may_resume(s, x, j))": "if (true)"}),
+        "releases", "data", ("core/platform/apps/release/backward.c", {"if (!may_resume(s, x, j))": "if (true)"}),
     ),
 }
 BUGS = {

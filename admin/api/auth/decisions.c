@@ -5,7 +5,7 @@
 #include "core/tokens/token_text.h"
 #include "core/tokens/tokens.h"
 #include "core/thrift/task_backup.h"
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 
 #include <assert.h>
 

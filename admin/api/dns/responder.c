@@ -279,7 +279,8 @@ struct str responder_respond(struct responder *r, const uint8_t *query, size_t n
         return (struct str){ 0 };
     }
 
-    /* aurora-names sets the header's bit Z where the machine follows the addresses (mesos/names/dns_message.h). */
+    /* aurora-names sets the header's bit Z where the machine follows the addresses
+     * (mesos/agent/names/dns_message.h). */
     struct reply p = { .r = r, .transport = transport, .wants_job_address = LDNS_Z_WIRE(query) != 0 };
     const uint8_t start[LDNS_HEADER_SIZE] = { query[0], query[1],
                                               LDNS_QR_MASK | (query[2] & (LDNS_OPCODE_MASK | LDNS_RD_MASK)),

@@ -1,6 +1,6 @@
 #include "admin/api/dns/zone.h"
 
-#include "core/addresses/addresses.h"
+#include "core/platform/network/addresses/addresses.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/store/config_ports.h"

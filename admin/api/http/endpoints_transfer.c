@@ -5,7 +5,7 @@
 #include "admin/api/http/relay.h"
 #include "admin/api/rpc/origin.h"
 #include "core/base/limits.h"
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 #include "mesos/transfer_launch.h"
 #include "net/dump_frame.h"
 #include "net/relay_end.h"

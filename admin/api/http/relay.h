@@ -3,7 +3,7 @@
 #ifndef AURORA_ADMIN_API_HTTP_RELAY_H
 #define AURORA_ADMIN_API_HTTP_RELAY_H
 
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 #include "net/relay_end.h"
 
 struct site;

@@ -1,4 +1,4 @@
-/* Waits for the scheduler's verdict on a service (core/gate/success.h), for work that does not end with it. */
+/* Waits for the scheduler's verdict on a service (core/replace/success.h), for work that does not end with it. */
 #ifndef AURORA_ADMIN_CLIENT_JOB_OUTCOME_H
 #define AURORA_ADMIN_CLIENT_JOB_OUTCOME_H
 

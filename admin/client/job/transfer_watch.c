@@ -4,7 +4,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/terminal.h"
 #include "admin/client/lib/wait.h"
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 #include "net/relay_end.h"
 
 #include <signal.h>

@@ -10,7 +10,7 @@
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 #include "core/thrift/task_backup.h"
 #include "core/thrift/task_routes.h"
 

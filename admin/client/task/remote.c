@@ -1,6 +1,6 @@
 #include "admin/client/task/remote.h"
 
-#include "core/addresses/range.h"
+#include "core/platform/network/addresses/range.h"
 #include "core/launch/script.h"
 #include "core/launch/task_members.h"
 #include "net/url.h"

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # A pull keeps the reserve of its disk, under mesos-local and on a Mesos agent.
-# mesos/output/paths.c has the same figures.
+# mesos/agent/output/paths.c has the same figures.
 
 # Prints the directory in which the engine $@ keeps its images.
 image_directory() {

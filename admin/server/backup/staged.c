@@ -5,8 +5,8 @@
 #include "admin/server/backup/inventory.h"
 #include "admin/server/backup/relocation.h"
 #include "core/base/err.h"
-#include "core/destruction/destruction.h"
-#include "core/release/release.h"
+#include "core/platform/apps/destruction/destruction.h"
+#include "core/platform/apps/release/release.h"
 
 #include <assert.h>
 #include <unistd.h>

@@ -1,10 +1,11 @@
-/* Carries out EFFECT_CERTIFICATE (core/certificates/README.md) off the loop, and encrypts the results. */
+/* Carries out EFFECT_CERTIFICATE (core/platform/network/certificates/README.md) off the loop, and encrypts the
+ * results. */
 #ifndef AURORA_ADMIN_SERVER_CERTIFICATES_ISSUER_H
 #define AURORA_ADMIN_SERVER_CERTIFICATES_ISSUER_H
 
 #include "admin/server/config/flags.h"
 #include "admin/server/config/secret_keys.h"
-#include "core/certificates/certificates.h"
+#include "core/platform/network/certificates/certificates.h"
 
 #include <uv.h>
 

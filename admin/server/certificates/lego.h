@@ -5,7 +5,7 @@
 #ifndef AURORA_ADMIN_SERVER_CERTIFICATES_LEGO_H
 #define AURORA_ADMIN_SERVER_CERTIFICATES_LEGO_H
 
-#include "core/certificates/certificates.h"
+#include "core/platform/network/certificates/certificates.h"
 
 #include <stdatomic.h>
 

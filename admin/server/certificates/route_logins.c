@@ -1,6 +1,6 @@
 #include "admin/server/certificates/route_logins.h"
 
-#include "core/routes/passwords.h"
+#include "core/platform/network/routes/passwords.h"
 #include "core/status/problems.h"
 #include "core/store/secret_records.h"
 #include "core/thrift/job_key.h"

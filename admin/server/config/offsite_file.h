@@ -3,7 +3,7 @@
 #define AURORA_ADMIN_SERVER_CONFIG_OFFSITE_FILE_H
 
 #include "core/base/env_file.h"
-#include "core/offsite/offsite.h"
+#include "core/platform/backup/offsite/offsite.h"
 
 #define OFFSITE_DOUBTFUL_PASSWORD                                                                                      \
     "a shell may read RESTIC_PASSWORD differently, and no command in it is run; write the password in single quotes"

@@ -4,7 +4,7 @@
 #define AURORA_ADMIN_SERVER_OFFSITE_LAYOUT_H
 
 #include "admin/server/backup/lineage.h"
-#include "core/offsite/offsite.h"
+#include "core/platform/backup/offsite/offsite.h"
 
 /* The path of the only file in a copy of the item. */
 const char *layout_path(struct str item, struct arena *a);

@@ -5,7 +5,7 @@
 #include "admin/server/config/flags.h"
 #include "admin/server/offsite/handover.h"
 #include "admin/server/backup/lineage.h"
-#include "core/offsite/offsite.h"
+#include "core/platform/backup/offsite/offsite.h"
 
 struct offsite_run {
     const struct offsite_work *work;

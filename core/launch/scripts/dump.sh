@@ -72,7 +72,7 @@ aurora_require_volume() {
     [ "$aurora_place" ] || aurora_fail "the server's directory ${1%/} is not on the job's volume; mount \"data\" there"
 }
 
-# aurora_cover prints the directories that a dump covers (mesos/transfer/cover.h). A preset calls this with those of its
+# aurora_cover prints the directories that a dump covers (mesos/agent/transfer/cover.h). A preset calls this with those of its
 # server. $1 is the main one, and a directory above that is not the server's own.
 aurora_cover_exactly() {
     echo exact

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_data
-# Runs aurora_load in a loader, and aurora_check after its restart (core/transfer/README.md). Without Docker, it also
+# Runs aurora_load in a loader, and aurora_check after its restart (core/platform/backup/transfer/README.md). Without Docker, it also
 # runs the job's command meanwhile.
 
 # $1: the file that the loader creates when its sandbox is complete. $2: the job's command.

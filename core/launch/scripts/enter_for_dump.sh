@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # enter_task.sh has the other half of these variables
-# How aurora-volume runs a script in a task. mesos/transfer/program.h describes the variables.
+# How aurora-volume runs a script in a task. mesos/agent/transfer/program.h describes the variables.
 task=$AURORA_TRANSFER_TASK member=$AURORA_TRANSFER_TASK launch=$AURORA_TRANSFER_LAUNCH script=$AURORA_TRANSFER_SCRIPT
 pid=${AURORA_TRANSFER_PID-} container=${AURORA_TRANSFER_CONTAINER-} owner=${AURORA_TRANSFER_OWNER-}
 PATH=$PATH:/usr/sbin:/sbin

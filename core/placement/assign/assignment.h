@@ -20,7 +20,7 @@ struct choice {
     enum fit fit;
 };
 
-/* Where the extra instances of a job are (core/gate/surge.h). They leave soon, so spreading does not count them: an
+/* Where the extra instances of a job are (core/replace/surge.h). They leave soon, so spreading does not count them: an
  * instance goes where it would without surge. Limit constraints do count them.
  *
  * An extra may leave no room for an instance on its agent. That of a drain therefore goes to the rack that the moving

@@ -1,7 +1,8 @@
 /* The host ports that tasks have had. With -job_addresses, an agent with old rules still leads a job's callers to such
  * a port, so no other job gets it until all present agents have confirmed the change. An absent agent may still run its
  * containers, so a port that it may know of also waits for that agent before it goes to another environment. It knows
- * of no task that has begun since, so it cannot use up the ports. core/addresses reports ports and confirmations.
+ * of no task that has begun since, so it cannot use up the ports. core/platform/network/addresses reports ports and
+ * confirmations.
  *
  * A new leader finds these ports in the terminal tasks, and in a record for each whose task has been deleted since. */
 #ifndef AURORA_CORE_PLACEMENT_FIT_FREED_PORTS_H

@@ -2,7 +2,7 @@
 
 #include "core/launch/variables.h"
 #include "core/placement/placement_impl.h"
-#include "core/routes/routes.h"
+#include "core/platform/network/routes/routes.h"
 #include "core/store/secret_records.h"
 
 #include <assert.h>

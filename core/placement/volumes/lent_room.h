@@ -1,4 +1,4 @@
-/* The room of a rehearsal (core/transfer/README.md) is only lent to it. */
+/* The room of a rehearsal (core/platform/backup/transfer/README.md) is only lent to it. */
 #ifndef AURORA_CORE_PLACEMENT_VOLUMES_LENT_ROOM_H
 #define AURORA_CORE_PLACEMENT_VOLUMES_LENT_ROOM_H
 

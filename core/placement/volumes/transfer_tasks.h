@@ -1,4 +1,5 @@
-/* Where the tasks of a transfer run (core/transfer/README.md). They use only offers that are held, and preempt nothing.
+/* Where the tasks of a transfer run (core/platform/backup/transfer/README.md). They use only offers that are held, and
+ * preempt nothing.
  */
 #ifndef AURORA_CORE_PLACEMENT_VOLUMES_TRANSFER_TASKS_H
 #define AURORA_CORE_PLACEMENT_VOLUMES_TRANSFER_TASKS_H

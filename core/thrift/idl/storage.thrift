@@ -195,7 +195,7 @@ struct StoredToken {
   3: list<string> earlierHashes
 }
 
-/** See core/offsite/README.md. */
+/** See core/platform/backup/offsite/README.md. */
 struct StoredRepository {
   1: string clusterId
   /** restic's id of the repository that was last opened. */
@@ -248,7 +248,7 @@ struct StoredOffsiteItem {
   22: optional binary dumpedDirectories
 }
 
-/** See core/certificates/README.md. */
+/** See core/platform/network/certificates/README.md. */
 struct StoredCertificate {
   // What has been obtained.
   1: optional api.CertificateSource source
@@ -318,7 +318,7 @@ struct Operation {
   24: optional api.JobKey pullsFor
 }
 
-/** See core/release/README.md. The numbers are those of releases; 0: none. */
+/** See core/platform/apps/release/README.md. The numbers are those of releases; 0: none. */
 struct StoredApplication {
   1: api.JobKey key
   /** Those that are stored, oldest first. */
@@ -366,14 +366,14 @@ struct RouteClaim {
   4: optional i64 sinceMs
 }
 
-/** See core/routes/routes.h. */
+/** See core/platform/network/routes/routes.h. */
 struct RouteHost {
   1: string role
   /** The role's first claim of a path has it. */
   2: list<RouteClaim> claims
 }
 
-/** See core/routes/passwords.h. */
+/** See core/platform/network/routes/passwords.h. */
 struct RoutePassword {
   1: string path
   2: string secret
@@ -446,7 +446,7 @@ struct FreedPort {
   5: i64 freedMs
 }
 
-/** See core/addresses/addresses.h. */
+/** See core/platform/network/addresses/addresses.h. */
 struct StoredAddress {
   1: api.JobKey job
   2: string address

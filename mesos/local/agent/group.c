@@ -1,7 +1,7 @@
 #include "mesos/local/agent/group.h"
 
 #include "mesos/local/agent/container/container_options.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -3,8 +3,8 @@
 #include "mesos/local/agent/disk/inventory.h"
 #include "mesos/local/agent/process/cgroups.h"
 #include "mesos/local/agent/run.h"
-#include "mesos/output/arrivals.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/arrivals.h"
+#include "mesos/agent/output/paths.h"
 
 #include "core/json/write.h"
 

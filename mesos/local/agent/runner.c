@@ -4,7 +4,7 @@
 #include "mesos/local/agent/disk/task_store.h"
 #include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/local/agent/disk/volumes.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 #include "net/addr.h"
 #include "net/handles.h"
 

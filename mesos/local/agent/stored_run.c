@@ -3,7 +3,7 @@
 #include "core/base/text.h"
 #include "core/launch/names.h"
 #include "mesos/local/agent/process/cgroups.h"
-#include "mesos/output/arrivals.h"
+#include "mesos/agent/output/arrivals.h"
 #include "mesos/proto.h"
 
 #include <errno.h>

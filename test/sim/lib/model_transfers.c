@@ -2,7 +2,7 @@
  * second, which becomes an EV_TRANSFER. A task talks to the leader directly, so it goes on while its agent's process is
  * down. It exits when the leader no longer has its transfer in progress. */
 #include "core/thrift/job_key.h"
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 #include "test/sim/lib/model_impl.h"
 
 #include <assert.h>

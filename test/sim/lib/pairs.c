@@ -4,7 +4,7 @@
 #include "core/status/problems.h"
 #include "core/store/task.h"
 #include "core/store/update_status.h"
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 #include "test/sim/lib/scenario.h"
 
 #include <assert.h>

@@ -3,7 +3,7 @@
 #include "core/jobspec/jobspec.h"
 #include "core/record/record.h"
 #include "core/store/task.h"
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 #include "test/sim/lib/scenario.h"
 
 #include <assert.h>

@@ -5,7 +5,7 @@
 #ifndef AURORA_SIM_PAIRS_SHOP_H
 #define AURORA_SIM_PAIRS_SHOP_H
 
-#include "core/offsite/offsite.h"
+#include "core/platform/backup/offsite/offsite.h"
 #include "test/sim/lib/model.h"
 #include "test/sim/lib/seeds.h"
 

@@ -1,6 +1,6 @@
 /* -job_addresses: who has which address, what machines are told, and the warnings without the flag. */
-#include "core/addresses/addresses.h"
-#include "core/addresses/range.h"
+#include "core/platform/network/addresses/addresses.h"
+#include "core/platform/network/addresses/range.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/wall.h"
 #include "core/sched/group_support.h"

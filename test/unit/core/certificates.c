@@ -1,5 +1,5 @@
 /* When certificates are ordered, on virtual time. The test stands in for the server, the CA and an edge. */
-#include "core/certificates/certificates.h"
+#include "core/platform/network/certificates/certificates.h"
 #include "core/jobspec/jobspec.h"
 #include "core/status/problems.h"
 #include "core/store/sealed_records.h"

@@ -1,6 +1,6 @@
 /* How often update.max_error_rate misjudges a release, on simulated traffic. The seeds are fixed. */
 #include "core/base/rng.h"
-#include "core/traffic/evidence.h"
+#include "core/platform/network/traffic/evidence.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

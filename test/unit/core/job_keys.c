@@ -1,6 +1,6 @@
 /* A call acts only on the job for which its caller was authorized. */
 #include "core/methods.h"
-#include "core/offsite/offsite.h"
+#include "core/platform/backup/offsite/offsite.h"
 #include "test/lib/sched_rig.h"
 
 #include <setjmp.h>

@@ -1,16 +1,16 @@
 /* Off-site backups on virtual time. The test stands in for one agent, the server and the repository. */
-#include "core/offsite/offsite.h"
+#include "core/platform/backup/offsite/offsite.h"
 
 #include "core/base/limits.h"
 #include "core/jobspec/jobspec.h"
-#include "core/offsite/retention.h"
+#include "core/platform/backup/offsite/retention.h"
 #include "core/placement/offers/resources.h"
 #include "core/sched/group_support.h"
 #include "core/sched/sched_impl.h"
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"
 #include "core/store/volume_records.h"
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 #include "test/lib/sched_rig.h"
 
 #include <setjmp.h>

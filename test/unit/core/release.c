@@ -4,9 +4,9 @@
  * its tasks fail, with "~" they fail after ten seconds, and with "?" a batch job never ends. */
 #include "core/operation/lock.h"
 #include "core/record/record.h"
-#include "core/release/release.h"
+#include "core/platform/apps/release/release.h"
 #include "core/base/limits.h"
-#include "core/destruction/destruction.h"
+#include "core/platform/apps/destruction/destruction.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"

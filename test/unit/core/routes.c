@@ -1,7 +1,7 @@
 /* The field `routes`: its rules, owners, the default surge, and what edges are told. */
 #include "core/jobspec/jobspec.h"
-#include "core/routes/reach.h"
-#include "core/routes/routes.h"
+#include "core/platform/network/routes/reach.h"
+#include "core/platform/network/routes/routes.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"

@@ -1,6 +1,6 @@
 /* Questions to SLA coordinators, with a drain as the one who asks. */
 #include "core/base/err.h"
-#include "core/gate/gate_impl.h"
+#include "core/replace/replace_impl.h"
 #include "core/store/task.h"
 #include "test/lib/sched_rig.h"
 
@@ -246,7 +246,7 @@ static void a_consent_serves_no_later_drain(void **state)
 static void delay_wish(struct sched *s, struct replacement *wish)
 {
     (void)s;
-    wish->wish.turn = WISH_DELAYED;
+    wish->request.turn = REPLACE_DELAYED;
 }
 
 /* The cause delays its wish for longer than a consent lasts. */
@@ -255,8 +255,8 @@ static void a_consent_expires(void **state)
     struct rig *r = *state;
     run_job(r, "j", 1, "\"coordinatorUrl\":\"http://c\"");
     drain(r, 3600);
-    struct wish *wish = &gate_waiting(r->s, rig_task(r, "t0"), PARTY_DRAIN)->wish;
-    const struct wish_hooks *own = wish->hooks, delaying = { .review = delay_wish };
+    struct replacement_request *wish = &replacement_waiting_for(r->s, rig_task(r, "t0"), PARTY_DRAIN)->request;
+    const struct replacement_hooks *own = wish->hooks, delaying = { .review = delay_wish };
     wish->hooks = &delaying;
     answer(r, 1, 200, "{\"drain\":true}");
     rig_run(r, 6 * SECOND);

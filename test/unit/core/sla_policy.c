@@ -1,5 +1,5 @@
 /* Which tasks the SLA policies of a job allow to be stopped. */
-#include "core/gate/gate_impl.h"
+#include "core/replace/replace_impl.h"
 #include "test/lib/sched_rig.h"
 
 #include <math.h>
@@ -37,7 +37,7 @@ static void add_task(struct rig *r, int instance, enum api_schedule_status statu
 static bool policy_allows(struct rig *r, const struct api_sla_policy *policy)
 {
     const struct task *t = store_task(sched_store(r->s), STR("task-0"));
-    struct wish drain = { .cause = GATE_DRAIN, .task = t };
+    struct replacement_request drain = { .cause = GATE_DRAIN, .task = t };
     return budget_check(r->s, &drain, &(struct gate_limits){ .policy = policy }) == GATE_ALLOWS;
 }
 

@@ -1,5 +1,5 @@
 /* The figures that edges report: their history, the problem job_failing_requests, and update.max_error_rate. */
-#include "core/traffic/traffic.h"
+#include "core/platform/network/traffic/traffic.h"
 
 #include "core/base/limits.h"
 #include "core/base/stats.h"

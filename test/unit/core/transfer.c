@@ -1,5 +1,5 @@
 /* Transfers among drains, updates and failovers, and instances with a volume whose agent is away. */
-#include "core/transfer/transfer.h"
+#include "core/platform/backup/transfer/transfer.h"
 
 #include "core/base/limits.h"
 #include "core/jobspec/jobspec.h"

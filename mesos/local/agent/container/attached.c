@@ -1,7 +1,7 @@
 /* Runs a container under `start --attach`, a client that copies its output and exits with it. This is for an engine
  * without a daemon that could own the container, such as Podman. */
 #include "mesos/local/agent/container/container_impl.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

@@ -2,7 +2,7 @@
 
 #include "core/base/logline.h"
 #include "mesos/local/agent/container/port_files.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <assert.h>
 #include <ctype.h>

@@ -1,7 +1,7 @@
 #include "mesos/local/agent/container/engine.h"
 
 #include "core/base/limits.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 #include "scripts.gen.h"
 #include "net/handles.h"
 

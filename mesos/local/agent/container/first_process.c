@@ -1,7 +1,7 @@
 #include "mesos/local/agent/container/first_process.h"
 
 #include "mesos/local/agent/process/cgroups.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <errno.h>
 #include <fcntl.h>

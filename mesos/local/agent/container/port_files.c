@@ -2,7 +2,7 @@
 
 #include "core/base/logline.h"
 #include "mesos/local/agent/container/container_impl.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <dirent.h>
 #include <errno.h>

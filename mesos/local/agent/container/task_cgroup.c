@@ -2,7 +2,7 @@
 
 #include "core/base/logline.h"
 #include "mesos/local/agent/process/cgroups.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 #include "scripts.gen.h"
 
 #include <glob.h>

@@ -2,9 +2,9 @@
 
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/disk/records.h"
-#include "mesos/output/disk_use.h"
-#include "mesos/output/paths.h"
-#include "mesos/output/processes.h"
+#include "mesos/agent/output/disk_use.h"
+#include "mesos/agent/output/paths.h"
+#include "mesos/agent/output/processes.h"
 
 #include "core/base/logline.h"
 

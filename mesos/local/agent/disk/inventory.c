@@ -1,7 +1,7 @@
 #include "mesos/local/agent/disk/inventory.h"
 
 #include "mesos/local/agent/run.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include "core/json/write.h"
 

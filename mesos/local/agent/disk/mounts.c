@@ -4,7 +4,7 @@
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/agent/disk/storage.h"
 #include "mesos/local/agent/disk/volumes.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,8 +1,8 @@
 #include "mesos/local/agent/disk/records.h"
 
 #include "mesos/checkpoint.pb-c.h"
-#include "mesos/output/paths.h"
-#include "mesos/output/streams.h"
+#include "mesos/agent/output/paths.h"
+#include "mesos/agent/output/streams.h"
 
 #include "core/base/logline.h"
 

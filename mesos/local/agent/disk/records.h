@@ -1,4 +1,5 @@
-/* The checkpoints of an agent below WORK_DIR/meta, as far as the trimmer reads them (mesos/output/checkpoint.h). */
+/* The checkpoints of an agent below WORK_DIR/meta, as far as the trimmer reads them
+ * (mesos/agent/output/checkpoint.h). */
 #ifndef AURORA_MESOS_LOCAL_RECORDS_H
 #define AURORA_MESOS_LOCAL_RECORDS_H
 

@@ -3,7 +3,7 @@
 #include "mesos/local/agent/network/own_hosts.h"
 
 #include "core/launch/shared_storage.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>

@@ -3,7 +3,7 @@
 #include "core/base/buf.h"
 #include "core/base/logline.h"
 #include "mesos/local/agent/sandbox/files.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 #include "mesos/proto.h"
 
 #include <assert.h>

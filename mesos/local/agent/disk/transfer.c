@@ -2,7 +2,7 @@
 
 #include "mesos/local/agent/container/container.h"
 #include "mesos/local/agent/network/gateway.h"
-#include "mesos/transfer/program.h"
+#include "mesos/agent/transfer/program.h"
 
 #include "core/launch/transfer_task.h"
 

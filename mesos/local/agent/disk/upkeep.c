@@ -6,8 +6,8 @@
 #include "mesos/local/agent/disk/records.h"
 #include "mesos/local/agent/disk/volume_store.h"
 #include "mesos/local/agent/disk/volumes.h"
-#include "mesos/output/file_system.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/file_system.h"
+#include "mesos/agent/output/paths.h"
 
 #include "core/base/logline.h"
 

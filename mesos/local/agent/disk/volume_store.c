@@ -2,7 +2,7 @@
 
 #include "mesos/local/agent/disk/volumes.h"
 #include "mesos/local/agent/sandbox/files.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include "core/base/logline.h"
 #include "net/file_draft.h"

@@ -3,7 +3,7 @@
 #include "mesos/local/agent/container/container_options.h"
 
 #include "core/base/err.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <errno.h>
 #include <ftw.h>

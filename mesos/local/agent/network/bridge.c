@@ -1,7 +1,7 @@
 #include "mesos/local/agent/network/bridge.h"
 
 #include "core/launch/names.h"
-#include "mesos/names/dns_message.h"
+#include "mesos/agent/names/dns_message.h"
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/agent/network/gateway.h"
 #include "net/addr.h"

@@ -1,6 +1,6 @@
 #include "mesos/local/agent/network/host_table.h"
 
-#include "mesos/names/dns_message.h"
+#include "mesos/agent/names/dns_message.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -10,7 +10,7 @@
 #define AURORA_MESOS_LOCAL_JOB_RELAYS_H
 
 #include "mesos/local/agent/network/bridge.h"
-#include "mesos/names/job_addresses.h"
+#include "mesos/agent/names/job_addresses.h"
 
 struct job_relays;
 

@@ -6,8 +6,8 @@
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/agent/network/host_table.h"
 #include "mesos/local/agent/network/own_hosts.h"
-#include "mesos/names/keeper.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/names/keeper.h"
+#include "mesos/agent/output/paths.h"
 
 #include <assert.h>
 #include <fcntl.h>

@@ -6,10 +6,10 @@
  *     a network of its own   the resolver of bridge.h
  *     the host's network     a file at /etc/hosts that follows the scheduler's DNS server (host_table.h)
  *
- * Both ask through one keeper (mesos/names/keeper.h), which thus knows the names of all tasks.
+ * Both ask through one keeper (mesos/agent/names/keeper.h), which thus knows the names of all tasks.
  *
  * While the file of --job-addresses exists, the kernel carries calls, and new containers get the machine's own resolver
- * (mesos/names/job_addresses.h). They need no gateway, except in the trial (job_relays.h). */
+ * (mesos/agent/names/job_addresses.h). They need no gateway, except in the trial (job_relays.h). */
 #ifndef AURORA_MESOS_LOCAL_NAMES_H
 #define AURORA_MESOS_LOCAL_NAMES_H
 

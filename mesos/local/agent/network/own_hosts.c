@@ -1,7 +1,7 @@
 #include "mesos/local/agent/network/own_hosts.h"
 
 #include "mesos/local/agent/process/cgroups.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 #include "mesos/local/agent/process/cgroups.h"
 
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <errno.h>
 #include <fcntl.h>

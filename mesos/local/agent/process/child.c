@@ -1,7 +1,7 @@
 #include "mesos/local/agent/process/child.h"
 
 #include "core/base/buf.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <fcntl.h>
 #include <signal.h>

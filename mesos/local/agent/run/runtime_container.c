@@ -21,7 +21,7 @@
 /* An engine reports the end by signal N as this status plus N. */
 enum { STATUS_SIGNAL = 128 };
 
-/* The scheduler's probe only fetches its image: core/gate/pulls.h. */
+/* The scheduler's probe only fetches its image: core/replace/pulls.h. */
 static bool is_probe(const struct run *run)
 {
     return str_has_prefix(str_c(run->info->task_id->value), PROBE_TASK_PREFIX);

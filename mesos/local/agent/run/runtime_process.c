@@ -4,7 +4,7 @@
 #include "mesos/local/agent/disk/storage.h"
 #include "mesos/local/agent/disk/transfer.h"
 #include "mesos/local/agent/sandbox/executor_log.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <assert.h>
 #include <signal.h>

@@ -2,7 +2,7 @@
 
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/disk/mounts.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "mesos/local/agent/sandbox/executor_log.h"
 
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <fcntl.h>
 #include <stdarg.h>

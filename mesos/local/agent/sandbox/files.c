@@ -6,7 +6,7 @@
 #include "core/base/err.h"
 #include "core/base/text.h"
 #include "core/launch/output_status.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <dirent.h>
 #include <fcntl.h>

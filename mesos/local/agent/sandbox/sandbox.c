@@ -3,7 +3,7 @@
 #include "core/base/err.h"
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
-#include "mesos/output/paths.h"
+#include "mesos/agent/output/paths.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,0 +1,342 @@
+/* What the files of core/platform/apps/release share, with each other and with core/platform/apps/destruction. */
+#ifndef AURORA_CORE_PLATFORM_APPS_RELEASE_RELEASE_IMPL_H
+#define AURORA_CORE_PLATFORM_APPS_RELEASE_RELEASE_IMPL_H
+
+#include "core/deploy/requests.h"
+#include "core/replace/pulls.h"
+#include "core/replace/success.h"
+#include "core/operation/operation.h"
+#include "core/platform/apps/release/plan_steps.h"
+#include "core/record/facts.h"
+#include "core/platform/apps/release/release.h"
+#include "core/store/feature_records.h"
+#include "core/thrift/job_key.h"
+#include "core/update/blocked.h"
+
+/* ---------------- records.c ---------------- */
+
+/* These point into the store. NULL: there is no such record, or it is incomplete. */
+const struct api_stored_application *application_of_record(const struct api_feature_record *r);
+const struct api_stored_application *application_find(struct sched *s, const struct api_job_key *key);
+const struct api_stored_release *release_find(struct sched *s, const struct api_job_key *application, int32_t number);
+const struct api_release_request *request_find(struct sched *s, const struct api_job_key *application, int32_t number);
+const struct api_application_member *member_find(struct sched *s, const struct api_job_key *job);
+/* Records which of the application's jobs are missing in a file that makes no release. */
+void members_note_file(struct sched *s, const struct api_stored_application *app,
+                       const struct api_release_request *file);
+
+/* A copy to change, in the step's scratch memory; blank for an unknown application. */
+struct api_stored_application *application_load(struct sched *s, const struct api_job_key *key);
+/* application_load() for the key in a call. Returns NULL, with an error in the response, for an unknown application. */
+struct api_stored_application *application_of_call(struct command *c, const struct api_job_key *key);
+void application_save(struct sched *s, struct api_stored_application *app);
+void application_remove(struct sched *s, const struct api_job_key *key);
+/* Reports or ends the problem of the application's failed release. application_save() calls this. */
+void application_report(struct sched *s, const struct api_stored_application *app);
+/* The operation that is destroying the application; NULL: none. */
+struct operation *application_destroyer(const struct sched *s, const struct api_job_key *key);
+/* Returns false, with a transient error in the response, while there is one. */
+bool application_is_settled(struct command *c, const struct api_job_key *key);
+int32_t application_newest(const struct api_stored_application *app);
+/* The current release, or a later one that has failed only because a service was down already; 0: none. */
+int32_t application_present(struct sched *s, const struct api_stored_application *app);
+/* What a revert without a number restores. 0: that would be a guess, and *ret_why says why. */
+int32_t application_revert_target(struct sched *s, const struct api_stored_application *app, const char **ret_why);
+struct api_job_key application_job(const struct api_stored_application *app, uint32_t i);
+
+/* A QUEUED release without jobs, which has the next number. It points into its arguments. */
+struct api_stored_release *release_draft(struct sched *s, const struct api_stored_application *app,
+                                         const struct api_release_request *request, struct str user);
+void release_add_job(struct api_release *draft, const struct api_job_key *key, enum api_release_action action);
+/* Stores the draft as the queued release, in place of any other. */
+void release_enqueue(struct sched *s, struct api_stored_release *draft, const struct api_release_request *request);
+/* Ends the queued release, if any. The caller saves the application. */
+void release_drop_queued(struct sched *s, struct api_stored_application *app, int32_t replaced_by);
+void release_save(struct sched *s, struct api_stored_release *r);
+
+/* Makes the job a member of the application, and of no other. `started_by` is the release that starts the job, or 0 if
+ * it was running. */
+void member_join(struct sched *s, const struct api_job_key *application, const struct api_job_key *job,
+                 int32_t started_by);
+/* Removes the job from its application, and removes an application that has no job and no active release left. */
+void member_leave(struct sched *s, const struct api_job_key *job);
+/* The job's application if that is not this one; otherwise NULL. */
+const struct api_job_key *member_of_other(struct sched *s, const struct api_job_key *application,
+                                          const struct api_job_key *job);
+
+/* The version that ran beside release `number` although its file lacked the job, if a later release has stopped or
+ * changed the job. Otherwise 0. */
+int32_t version_beside_release(struct sched *s, const struct api_stored_application *app, int32_t number,
+                               const struct api_job_key *job);
+
+/* NULL if the job is not there. `request` may be NULL. */
+const struct api_deploy_request *request_job(const struct api_release_request *request, const struct api_job_key *job);
+const struct api_release_job *release_job(const struct api_release *r, const struct api_job_key *job);
+
+static inline bool release_has_ended(const struct api_release *r)
+{
+    return r->state >= API_RELEASE_STATE_SUCCEEDED;
+}
+
+/* Whether all its jobs were deployed, and stayed. */
+static inline bool release_is_deployed(const struct api_release *r)
+{
+    return r->state == API_RELEASE_STATE_SUCCEEDED || (r->failure && r->failure->is_deployed);
+}
+
+static inline bool release_job_is_changing(const struct api_release_job *j)
+{
+    return j->state == API_RELEASE_JOB_STATE_IN_PROGRESS || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK;
+}
+
+/* Whether the release does something to the job that a rollback could undo. */
+static inline bool release_job_is_change(const struct api_release_job *j)
+{
+    return j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN;
+}
+
+/* ---------------- execution.c ---------------- */
+
+#define NOT_CONNECTED "The scheduler is not connected to Mesos."
+
+/* What an agent has said of a name or a reference. */
+struct image_answer {
+    struct str image;
+    enum pull_mode mode;
+    struct pull_result result;
+    const struct image_answer *next;
+};
+
+/* The state of images_check(). */
+struct image_check {
+    uint32_t n_checked; /* jobs */
+    const struct image_answer *answers;
+    const struct image_use *uses;
+};
+
+/* The state of secrets_check(). */
+struct secret_check {
+    uint32_t n_checked; /* jobs */
+    uint64_t ticket;    /* of gate_check_secrets() */
+};
+
+/* A new leader begins them again. */
+struct service_times {
+    int64_t since_ms;     /* from when its failures count, on the wall clock */
+    int64_t undecided_ms; /* since when it has been waiting for its verdict, on the monotonic clock; 0: it is not */
+    int64_t blocked_ms;   /* the same for job_is_blocked() */
+};
+
+enum round_kind {
+    ROUND_MEANWHILE, /* jobs are still being changed */
+    ROUND_FINAL,
+};
+
+/* The state of services_judge(). A round takes several steps in a large release. */
+struct round {
+    enum round_kind kind;
+    uint32_t at; /* the next job */
+    bool is_undecided;
+    int64_t next_ms; /* on the monotonic clock */
+};
+
+/* What the jobs of a release have waited for in one run of its steps. */
+struct waits {
+    uint32_t all;
+    uint32_t idle; /* for room, or for a person: canaries, or a job with data whose agent is down or drained */
+};
+
+/* The active release of an application. */
+struct execution {
+    struct operation op;               /* first member */
+    struct api_stored_release *stored; /* the working copy, in op.arena */
+    struct api_release *release;       /* stored->info */
+    bool is_changed;                   /* the copy must be stored in this step */
+    struct round round;
+    bool services_are_judged;        /* the last round has left none undecided */
+    struct service_times *times;     /* for each job; may be NULL */
+    struct api_release_failure down; /* for a service that was down before, and still is; job NULL: there is none */
+    struct image_check images;
+    struct secret_check secrets;
+    uint64_t wait;         /* a hash of what it waits for */
+    int64_t wait_since_ms; /* on the monotonic clock */
+    struct waits waits;
+    int64_t idle_since_ms; /* since when all waits are blocked or paused, on the monotonic clock; 0: they are not */
+};
+
+/* NULL: the application has no active release. */
+struct execution *execution_find(const struct sched *s, const struct api_job_key *application);
+uint32_t executions_count(const struct sched *s);
+const struct api_release_request *execution_request(struct sched *s, const struct execution *x);
+/* Begins the queued release, unless one is active. */
+void execution_begin_next(struct sched *s, const struct api_job_key *application);
+/* Appends the application's running jobs that the release stops. */
+void release_add_stops(struct sched *s, struct api_release *r, const struct api_release_request *request,
+                       struct arena *a);
+/* Records the failure unless there is an earlier one, and turns the release back. failure.job defaults to the job in
+ * progress. */
+void execution_fail(struct execution *x, struct api_release_failure failure);
+/* Ends the release now, without a rollback. Its batch job is stopped. */
+void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure);
+/* Claims this scheduler step for one job, to keep steps short. Returns false, and schedules another step, if it is
+ * claimed already. */
+bool execution_take_turn(struct sched *s, struct execution *x);
+/* The same for a look at a job, of which a step has room for several. */
+bool execution_has_capacity(struct sched *s, struct execution *x);
+/* Follows that claim: whether the job is free, and the release has the lock. If not, it says what it waits for. */
+bool execution_may_change(struct sched *s, struct execution *x, const struct api_release_job *j);
+/* Returns whether the job is finished now. */
+bool execution_mark(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
+                    const char *remark);
+/* Says what the job waits for. Returns false. */
+bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why);
+/* Whether it has come to any job. */
+bool execution_has_begun(const struct execution *x);
+/* Returns false while the tasks of a stopped job terminate. */
+bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job);
+
+static inline bool execution_is_turned_back(const struct execution *x)
+{
+    return x->release->state == API_RELEASE_STATE_ROLLING_BACK;
+}
+
+/* Whether it restores an earlier release, as a rollback or a revert. */
+static inline bool execution_goes_back(const struct execution *x)
+{
+    return execution_is_turned_back(x) || x->release->reverts_to;
+}
+
+/* control.c: adds the steps of a draft, and settles the plan. */
+bool release_has_consent(struct command *c, struct call_plan *plan, struct api_release draft,
+                         const struct api_release_request *request);
+
+/* ---------------- turns.c ---------------- */
+
+/* For a job that waits: whether the request would replace or stop its tasks. */
+bool job_will_change(struct sched *s, const struct api_release_job *j, const struct api_release_request *request);
+/* Gives a release that has become active, also under a new leader, its claim to the lock. */
+void execution_claim_lock(struct sched *s, struct execution *x);
+/* Takes the lock of the environment, which each change of a job needs. If that fails, it says what it waits for. */
+bool execution_has_lock(struct sched *s, struct execution *x);
+enum lock_scope release_scope(struct sched *s, const struct api_release *r, const struct api_release_request *request);
+/* Whether the job has waited beyond its deadline for room, or for a task that its grace no longer covers. */
+bool job_is_overdue(struct sched *s, struct execution *x, const struct api_release_job *j);
+/* The problem of a long wait: of any claim for the lock, and of a release for anything else. */
+void report_wait_for_lock(struct sched *s, const struct lock_claim *c, const struct lock_claim *obstacle);
+void execution_report_wait(struct sched *s, struct execution *x);
+
+/* ---------------- images.c ---------------- */
+
+/* The step that fetches the images of a release or a revert, and notes them with its jobs. It may end the release. */
+bool images_check(struct sched *s, struct execution *x);
+/* An operation_kind.pulls_for. */
+bool images_pull_for(struct sched *s, const struct execution *x, const struct task *t);
+bool task_always_pulls(struct sched *s, const struct api_task_config *task);
+/* Whether the release has noted another image for the job than it has now. */
+bool job_gets_other_image(struct sched *s, const struct api_release_job *j);
+
+/* ---------------- services.c ---------------- */
+
+/* Judges the services that the release is not changing, and fails it for one that does not work. Returns whether that
+ * has happened, or all have their verdict. */
+bool services_judge(struct sched *s, struct execution *x, enum round_kind kind);
+/* Notes which services are down or failing, until the release has changed anything. */
+void services_note_state(struct sched *s, struct execution *x);
+struct service_times *execution_times(struct sched *s, struct execution *x, const struct api_release_job *j);
+/* The verdict on one job. */
+struct service_verdict service_verdict_of(struct sched *s, struct execution *x, const struct api_release_job *j);
+/* The job's failures up to now do not count. */
+void service_excuse(struct sched *s, struct execution *x, const struct api_release_job *j);
+
+/* ---------------- order.c ---------------- */
+
+enum order_scope {
+    ORDER_DEPLOYMENTS, /* a job that will be stopped goes only if its room is needed */
+    ORDER_EVERYTHING,
+};
+/* Advances every job whose turn it is, in the release's present direction. Returns whether all of the scope are
+ * finished. */
+bool order_advance(struct sched *s, struct execution *x, enum order_scope scope);
+/* For a job that cannot go back now. Returns true if it gets another attempt, after the other jobs. */
+bool order_postpone(struct sched *s, struct execution *x, struct api_release_job *j);
+
+/* ---------------- forward.c, backward.c ---------------- */
+
+#define REMARK_CHANGED "stays as it is, because another command has changed it"
+#define REMARK_RUN_CONTINUES "has its earlier version, but a run that began before continues"
+
+/* Each advances the job as far as it can now, and returns whether the release is finished with it. */
+bool forward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
+bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
+/* Why the job is not rolled back; NULL: it is. `d` is its update, which has ended, or NULL. */
+const char *backward_why_kept(struct sched *s, const struct execution *x, const struct api_release_job *j,
+                              const struct api_job_update_details *d);
+/* Records that the job cannot return. Returns true. */
+bool backward_give_up(struct sched *s, struct execution *x, struct api_release_job *j);
+/* Aborts the active update of a job that a revert will come to, unless that takes a job with data back. */
+void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j);
+/* Records the job's failure, which turns a release back. Returns true. */
+bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
+                  struct str details);
+enum api_release_action release_action_of(const struct api_job_configuration *job, enum api_deploy_action action,
+                                          bool is_in_place);
+
+/* ---------------- job_access.c ---------------- */
+
+/* The command with which a release calls core/deploy, in the name of its author. */
+static inline struct command release_command(struct sched *s, struct str user)
+{
+    return command_of_feature(s, "startRelease", user);
+}
+
+/* Whether the job has the config of this request, apart from its size and its marks. */
+bool job_matches_request(struct sched *s, const struct api_job_configuration *job,
+                         const struct api_deploy_request *wanted);
+/* The same for the present config of a job that runs. */
+bool job_is_unchanged(struct sched *s, const struct api_deploy_request *wanted);
+/* Whether the job is as an earlier release had it. `released` may be NULL. */
+bool job_is_as_released(const struct api_deploy_request *released, const struct api_job_configuration *job);
+/* Whether the job is a live service and `wanted` a cron job, or the reverse. It must then be stopped first. */
+bool job_changes_kind(struct sched *s, const struct api_job_configuration *wanted);
+/* Why a restart might change the job although its config has not, as a predicate; NULL: there is no such sign. */
+const char *job_why_stale(struct sched *s, const struct api_job_configuration *job);
+/* Whether ReleaseRequest.force replaces the job's tasks, if nothing else does. */
+bool job_is_restarted_by_force(struct sched *s, const struct api_job_configuration *job);
+/* The remark for a batch job that the release stops. */
+const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_job *j);
+/* Takes over the update that a deployment has returned, if any, and chooses how long it watches its tasks. */
+void job_adopt_update(struct sched *s, struct execution *x, struct api_release_job *j,
+                      const struct api_response *applied);
+/* Why the job cannot be deployed yet; NULL: it can. */
+const char *job_why_busy(struct sched *s, const struct api_job_key *key);
+/* The update that the release has started for the job; NULL: there is none, or it has been pruned. */
+const struct api_job_update_details *job_update_of(const struct sched *s, const struct api_release_job *j);
+/* The last task that has failed by its own fault since then; NULL: none. */
+struct api_task_exit *job_failure_since(struct sched *s, const struct api_job_key *key, int64_t since_ms);
+/* The sentence, followed by one on the job's last crash in the release, if any. */
+const char *job_add_crash(struct sched *s, const struct api_release_job *j, const char *sentence);
+/* The sentence, followed by one on why the job's instances are not available. It quotes nothing private. */
+const char *job_add_cause(struct sched *s, const struct api_release_job *j, const char *sentence);
+/* Whether it has a newer version than the release has seen. */
+bool job_was_redeployed(struct sched *s, const struct api_release_job *j);
+const struct api_job_status_result *job_status_of(struct sched *s, const struct api_release_job *j);
+
+/* ---------------- release_views.c ---------------- */
+
+/* The release's state in a few sentences, which quote nothing private. */
+struct str release_summary(const struct api_release *r, struct arena *a);
+/* The URLs of its routes. They are not stored, since they have the ports of the edges. `request` may be NULL. */
+struct str *request_addresses(const struct sched *s, const struct api_release_request *request, uint32_t *ret_n,
+                              struct arena *a);
+/* A copy with its summary and its progress. */
+struct api_release *release_show(struct sched *s, const struct api_release *stored, bool with_jobs, struct arena *a);
+/* Sets the changes of one job of `r`, which is a copy in `a`. Returns false if none is left to compare. */
+bool release_compare_job(struct sched *s, struct api_release *r, uint32_t at, struct arena *a);
+void release_respond(struct command *c, const struct api_release *r);
+void release_respond_as(struct command *c, const struct api_release *r, enum api_release_origin origin);
+/* The release with this number, or the newest for 0. Returns NULL, with an error in the response, for an unknown
+ * one. */
+const struct api_stored_release *release_of_call(struct command *c, const struct api_stored_application *app,
+                                                 int32_t number);
+
+#endif

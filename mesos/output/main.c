@@ -1,7 +1,0 @@
-/* aurora-output: bounds the output of the tasks of a Mesos agent. */
-#include "mesos/output/program.h"
-
-int main(int argc, char **argv)
-{
-    return output_program(argc, argv);
-}

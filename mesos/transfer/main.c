@@ -1,7 +1,0 @@
-/* aurora-volume: packs or fills a persistent volume for the scheduler. */
-#include "mesos/transfer/program.h"
-
-int main(int argc, char **argv)
-{
-    return transfer_program(argc, argv);
-}
