@@ -52,23 +52,27 @@ override CFLAGS += $(SANITIZED_OPT) -g1 -fsanitize=fuzzer-no-link,address,undefi
 override LDFLAGS += -fsanitize=address,undefined
 endif
 
-MODULES := core net log zk mesos mesos/local admin admin/client
+MODULES := core core/platform net log zk mesos mesos/local admin admin/client
 # In link order: each library is followed by those that it uses. Programs and tests take what they need from the archives.
 lib = $(B)/lib$(subst /,_,$(1)).a
 LIBS_core := $(call lib,core)
+LIBS_platform := $(call lib,core/platform) $(LIBS_core)
 LIBS_net := $(call lib,net) $(LLHTTP_ARCHIVE) $(LIBS_core)
 LIBS_log := $(call lib,log) $(LIBS_core)
 LIBS_zk := $(call lib,zk) $(LIBS_core)
 LIBS_mesos := $(call lib,mesos) $(LIBS_net)
 LIBS_local := $(call lib,mesos/local) $(LIBS_mesos)
 LIBS_client := $(call lib,admin/client) $(call lib,log) $(call lib,zk) $(LIBS_net)
-LIBS_admin := $(call lib,admin) $(call lib,log) $(call lib,zk) $(LIBS_mesos)
+LIBS_admin := $(call lib,admin) $(call lib,core/platform) $(call lib,log) $(call lib,zk) $(LIBS_mesos)
 LIBS_core_deps := -lyaml -lm
+# The core finds the platform by this symbol, and comes later in the link order. So ask for the symbol at the start.
+WITH_PLATFORM := -Wl,--undefined=sched_extension
+override LDLIBS += $(WITH_PLATFORM)
 
 PROTOS := $(wildcard mesos/*.proto log/*.proto)
 PROTO_C := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 PROTO_H := $(PROTO_C:.c=.h)
-IDL := core/thrift/idl/api.thrift core/thrift/idl/storage.thrift
+API_PARTS := $(patsubst %,core/thrift/idl/%.thrift,aurora scheduler platform)
 GEN_H := $(GEN)/api.gen.h $(GEN)/build_info.h $(GEN)/scripts.gen.h $(PROTO_H)
 # An unpacked archive may be inside another project's repository.
 GIT := $(if $(wildcard .git),git,false)
@@ -87,8 +91,8 @@ RELEASE_COMMIT = $(shell PYTHONPATH=test/lib $(PYTHON) -B -c 'from releases impo
 
 # The files below directory $(1), at any depth, that match the pattern $(2).
 files_below = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call files_below,$(d:/.=),$(2)))
-# The sources of a module, its subfolders included. mesos/local and admin/client are modules of their own.
-module_files = $(filter-out $(if $(filter mesos,$(1)),mesos/local/%) $(if $(filter admin,$(1)),admin/client/%),\
+# The sources of a module, its subfolders included. core/platform, mesos/local and admin/client are modules of their own.
+module_files = $(filter-out $(addsuffix /%,$(filter $(1)/%,$(MODULES))),\
     $(call files_below,$(1),*.$(2)))
 module_src = $(filter-out admin/server/main.c mesos/local/main.c mesos/agent/names/main.c mesos/agent/output/main.c mesos/agent/transfer/main.c admin/client/main.c,$(call module_files,$(1),c))
 module_gen = $(if $(filter core,$(1)),$(GEN)/api.gen.c) $(if $(filter admin,$(1)),$(GEN)/assets.c) $(filter $(patsubst %.proto,$(GEN)/%.pb-c.c,$(wildcard $(1)/*.proto)),$(PROTO_C))
@@ -110,7 +114,9 @@ TOOLS := $(patsubst test/lib/tool_%.c,$(B)/test/tool_%,$(TOOL_SRC))
 BENCH_SRC := $(wildcard test/bench/*.c)
 BENCH := $(patsubst test/bench/%.c,$(B)/test/bench_%,$(BENCH_SRC))
 BENCHLIB_OBJ := $(patsubst %.c,$(OBJ)/%.o,$(wildcard test/bench/lib/*.c))
-TESTLIB_SRC := $(filter-out $(TOOL_SRC),$(wildcard test/lib/*.c))
+# Stands in for core/platform in the tests of the scheduler alone.
+NO_PLATFORM := $(OBJ)/test/lib/no_platform.o
+TESTLIB_SRC := $(filter-out $(TOOL_SRC) test/lib/no_platform.c,$(wildcard test/lib/*.c))
 # An archive, so that a test takes only what it uses and needs only the modules that it may use.
 TESTLIB := $(B)/libtest.a
 
@@ -126,9 +132,11 @@ $(GEN)/libraries-found:
 	@CC="$(CC) $(CPPFLAGS)" PKG_CONFIG="$(PKG_CONFIG)" sh admin/packaging/check-libraries $(sort $(PC_SERVER) $(PC_CLIENT))
 	@mkdir -p $(@D) && touch $@
 $(GEN_H) $(GEN)/ui/index.html: | $(GEN)/libraries-found
-$(GEN)/api.gen.h: $(IDL) core/thrift/idl/gen.py core/thrift/idl/limits.ini
+$(GEN)/api.thrift: core/thrift/idl/join.py $(API_PARTS)
 	@mkdir -p $(GEN)
-	@thrift --gen xml:merge -out $(GEN) core/thrift/idl/storage.thrift
+	@$(PYTHON) $^ > $@
+$(GEN)/api.gen.h: $(GEN)/api.thrift core/thrift/idl/storage.thrift core/thrift/idl/gen.py core/thrift/idl/limits.ini
+	@thrift --gen xml:merge -I $(GEN) -out $(GEN) core/thrift/idl/storage.thrift
 	@$(PYTHON) core/thrift/idl/gen.py $(GEN)/storage.xml $(GEN)
 $(GEN)/api.gen.c: $(GEN)/api.gen.h ;
 $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
@@ -233,11 +241,13 @@ $(TESTLIB): $(TESTLIB_SRC:%.c=$(OBJ)/%.o)
 	@$(archive)
 # There are hundreds of these programs, and mold links them faster.
 UNIT_LINKER := $(if $(shell command -v mold),-fuse-ld=mold)
+UNIT_LDLIBS_core := $(LIBS_core_deps)
+UNIT_LDLIBS_platform := $(WITH_PLATFORM) $(LIBS_core_deps)
+UNIT_LDLIBS_client := $(LDLIBS_client)
 define unit_rule
-$(B)/test/$(call unit_name,$(1)): $(1:%.c=$(OBJ)/%.o) $(TESTLIB) $(foreach r,$(MODULES),$(call lib,$(r))) $(LLHTTP_ARCHIVE)
+$(B)/test/$(call unit_name,$(1)): $(1:%.c=$(OBJ)/%.o) $(if $(filter platform admin client,$(2)),,$(NO_PLATFORM)) $(TESTLIB) $(LIBS_$(2))
 	@mkdir -p $$(@D)
-	@$$(CC) $$(CFLAGS) $$(UNIT_LINKER) $$(LDFLAGS) $$(filter %.o,$$^) $$(TESTLIB) $$(LIBS_$(2)) -lcmocka \
-	    $$(if $$(filter core,$(2)),$$(LIBS_core_deps),$$(if $$(filter client,$(2)),$$(LDLIBS_client),$$(LDLIBS))) -o $$@
+	@$$(CC) $$(CFLAGS) $$(UNIT_LINKER) $$(LDFLAGS) $$^ -lcmocka $$(or $$(UNIT_LDLIBS_$(2)),$$(LDLIBS)) -o $$@
 endef
 $(foreach s,$(UNIT_SRC),$(eval $(call unit_rule,$(s),$(notdir $(patsubst %/,%,$(dir $(s)))))))
 # A simulation intercepts each function for which test/sim/lib defines a __wrap_. LMDB and ZooKeeper's client are linked
@@ -253,9 +263,16 @@ $(OBJ)/test/sim/small_journal.o: log/disk/journal.c
 $(OBJ)/test/sim/fixed_image.o: core/store/image.c | $(GEN_H)
 	@mkdir -p $(@D)
 	@$(SIM_CC) -iquote test/sim/lib $(WARN) -MMD -MP -c $< -o $@
-$(B)/test/sim_%: $(OBJ)/test/sim/%.o $(SIM_PARTS)
+# These run whole processes, or use the platform. The others are linked with the scheduler's core alone.
+SIM_WHOLE := $(addprefix $(B)/test/sim_,log_cluster sched_cluster causes releases editions passwords meetings)
+$(SIM_WHOLE): $(B)/test/sim_%: $(OBJ)/test/sim/%.o $(SIM_PARTS)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $< $(SIM_LINK) -o $@
+$(B)/libsim.a: $(SIMLIB_OBJ)
+	@$(archive)
+$(B)/test/sim_%: $(OBJ)/test/sim/%.o $(NO_PLATFORM) $(B)/libsim.a $(TESTLIB) $(LIBS_core)
+	@mkdir -p $(@D)
+	@$(CC) $(CFLAGS) $(LDFLAGS) $^ -lcmocka $(LIBS_core_deps) -o $@
 .PHONY: sim-planted
 sim-planted: $(addprefix $(B)/test/sim_,log_cluster sched_cluster causes liveness availability releases) ## check that the simulations catch planted bugs
 	@PYTHONPATH=test $(PYTHON) -B test/sim/planted.py --compiler="$(SIM_CC)" --link="$(SIM_LINK)" \

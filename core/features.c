@@ -1,15 +1,10 @@
-/* All parts of the scheduler, in the order in which they hear of changes. */
-#include "core/platform/network/addresses/addresses.h"
-#include "core/platform/network/certificates/certificates.h"
+/* All parts of the scheduler, in the order in which they hear of changes. core/platform/features.c adds its own. */
 #include "core/cron/cron.h"
 #include "core/deploy/deploy.h"
-#include "core/platform/apps/destruction/destruction.h"
-#include "core/platform/network/edges/edges.h"
 #include "core/replace/replace.h"
 #include "core/replace/pulls.h"
 #include "core/replace/surge.h"
 #include "core/maintenance/maintenance.h"
-#include "core/platform/backup/offsite/offsite.h"
 #include "core/operation/operation.h"
 #include "core/per_agent/per_agent.h"
 #include "core/placement/agents/agent_roster.h"
@@ -21,9 +16,7 @@
 #include "core/placement/volumes/storage_checks.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
-#include "core/platform/apps/release/release.h"
 #include "core/restart/restart.h"
-#include "core/platform/network/routes/routes.h"
 #include "core/sched/sched_impl.h"
 #include "core/secrets/deleted.h"
 #include "core/status/problems.h"
@@ -37,8 +30,6 @@
 #include "core/tasks/reconcile.h"
 #include "core/tasks/status.h"
 #include "core/tasks/time_limit.h"
-#include "core/platform/network/traffic/traffic.h"
-#include "core/platform/backup/transfer/transfer.h"
 #include "core/update/update.h"
 #include "core/usage/rows.h"
 #include "core/volumes/volumes.h"
@@ -69,14 +60,11 @@ const struct sched_feature *const sched_features[] = {
     &task_stats_feature,
     &usage_stats_feature,
     &usage_feature,
-    &traffic_feature,
-    &error_rate_feature,
     &surge_feature,
     &replace_feature,
     &outage_feature,
     &operation_feature,
     &pull_feature,
-    &transfer_feature,
     &cron_feature,
     &update_feature,
     &update_history_feature,
@@ -88,19 +76,10 @@ const struct sched_feature *const sched_features[] = {
     &maintenance_calendar_feature,
     &time_limit_feature,
     &record_feature,
-    &routes_feature,
-    &edges_feature,
-    &addresses_feature,
-    &misleading_names_feature,
-    &shared_users_feature,
     &stop_feature,
-    &release_feature,
     &verdict_feature,
     &secret_watch_feature,
     &notices_feature,
-    &certificates_feature,
-    &offsite_feature,
-    &destruction_feature,
     &deleted_secrets_feature,
     &problems_feature,
     &agent_problems_feature,

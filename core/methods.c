@@ -1,46 +1,25 @@
 #include "core/methods.h"
 
-#include "core/platform/network/addresses/addresses.h"
-#include "core/platform/network/certificates/certificates.h"
 #include "core/cron/cron.h"
 #include "core/deploy/deploy.h"
-#include "core/platform/apps/destruction/destruction.h"
-#include "core/platform/network/edges/edges.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/volume_commands.h"
-#include "core/platform/backup/offsite/offsite.h"
 #include "core/maintenance/maintenance.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
-#include "core/platform/apps/release/release.h"
 #include "core/restart/restart.h"
 #include "core/sched/command.h"
 #include "core/secrets/commands.h"
 #include "core/status/status.h"
 #include "core/thrift/value.h"
 #include "core/tokens/commands.h"
-#include "core/platform/backup/transfer/transfer.h"
 #include "core/update/update.h"
 #include "core/volumes/restore.h"
 
 #include <assert.h>
 
-#define READS(id, ...) [API_METHOD_##id] = { .idl = &api_methods[API_METHOD_##id], __VA_ARGS__ }
-#define WRITES(id, ...) READS(id, .writes = true, __VA_ARGS__)
-#define REMOVES(id, ...) WRITES(id, .removes = true, __VA_ARGS__)
-
-static void get_job_status(struct command *c)
-{
-    job_status_respond(c, wall_last_refusal);
-}
-
-static void get_job_reports(struct command *c)
-{
-    job_reports_respond(c, wall_last_refusal);
-}
-
 /* clang-format off */
-const struct method method_table[] = {
+static const struct method own_methods[API_METHODS] = {
     /* ReadOnlyScheduler */
     READS(GET_ROLE_SUMMARY, .for_all_users = true, .run = cmd_get_role_summary),
     READS(GET_JOB_SUMMARY, .for_all_users = true, .role = "role", .optional = "role job", .run = cmd_get_job_summary),
@@ -61,9 +40,6 @@ const struct method method_table[] = {
     READS(EXPLAIN, .for_all_users = true, .needs_leader = true, .job = "job", .checks_arguments = true,
           .run = cmd_explain),
     READS(GET_JOB_ENDPOINTS, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_get_job_endpoints),
-    READS(GET_ROUTE_CA, .for_all_users = true, .needs_leader = true, .run = cmd_get_route_ca),
-    READS(LIST_ROUTES, .for_all_users = true, .needs_leader = true, .job = "job", .role = "role",
-          .checks_arguments = true, .run = cmd_list_routes),
     READS(PLAN_JOB, .needs_leader = true, .job = "request.description.key", .checks_arguments = true,
           .run = cmd_plan_job),
     READS(EXPORT_JOB, .job = "job", .run = cmd_export_job),
@@ -71,45 +47,24 @@ const struct method method_table[] = {
     READS(GET_JOB_SETTINGS, .job = "job", .optional = "instances updateId", .run = cmd_get_job_settings),
     READS(GET_TASK_HISTORY, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_get_task_history),
     READS(GET_JOB_STATUS, .for_all_users = true, .needs_leader = true, .job = "job", .optional = "instances wait",
-          .run = get_job_status),
-    READS(GET_JOB_REPORTS, .for_all_users = true, .needs_leader = true, .optional = "tasks", .run = get_job_reports),
+          .run = cmd_get_job_status),
+    READS(GET_JOB_REPORTS, .for_all_users = true, .needs_leader = true, .optional = "tasks", .run = cmd_get_job_reports),
     READS(GET_JOB_HISTORY, .job = "job", .run = cmd_get_job_history),
-    READS(LIST_APPLICATIONS, .for_all_users = true, .needs_leader = true, .role = "role", .optional = "role job",
-          .run = cmd_list_applications),
-    READS(GET_APPLICATION, .needs_leader = true, .job = "application", .is_for_application = true,
-          .optional = "withChanges", .run = cmd_get_application),
-    READS(GET_RELEASE, .needs_leader = true, .job = "application", .is_for_application = true,
-          .optional = "number withChanges withFile", .run = cmd_get_release),
-    READS(PLAN_RELEASE, .needs_leader = true, .job = "request.application", .is_for_application = true,
-          .checks_arguments = true, .excludes_java = true, .run = cmd_plan_release),
-    READS(GET_TASK_RELEASES, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_get_task_releases),
     READS(GET_CLUSTER_STATUS, .for_all_users = true, .needs_leader = true, .role = "role", .optional = "role",
           .run = cmd_get_cluster_status),
     READS(LIST_VOLUMES, .for_all_users = true, .job = "job", .role = "role", .checks_arguments = true,
-          .run = cmd_list_volumes_with_copies),
+          .run = cmd_list_volumes),
     READS(GET_PINNED_INSTANCES, .for_all_users = true, .needs_leader = true, .run = cmd_get_pinned_instances),
-    READS(GET_JOB_TRAFFIC, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_get_job_traffic),
     READS(GET_JOB_USAGE_HISTORY, .for_all_users = true, .needs_leader = true, .checks_arguments = true),
     READS(PLAN_REBALANCE, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_plan_rebalance),
     READS(GET_LOGIN, .for_all_users = true, .checks_arguments = true),
     READS(LIST_SECRETS, .needs_leader = true, .role = "role", .environment = "environment",
           .optional = "role environment", .run = cmd_list_secrets),
-    /* AuroraSchedulerManager. A deployment may back data up, but not download, replace or delete it. */
+    /* AuroraSchedulerManager */
     WRITES(APPLY_JOB, .grant = BY_DEPLOY, .job = "request.description.key", .checks_arguments = true,
            .checks_in_steps = true, .run = cmd_apply_job),
     REMOVES(REVERT_JOB, .grant = BY_DEPLOY, .job = "job", .optional = "version evenIfBlocked", .checks_in_steps = true,
             .run = cmd_revert_job),
-    WRITES(START_RELEASE, .grant = BY_DEPLOY, .job = "request.application", .is_for_application = true,
-           .also_for = "applyJob", .checks_arguments = true, .checks_in_steps = true, .excludes_java = true,
-           .has_plan = true, .run = cmd_start_release),
-    REMOVES(ABORT_RELEASE, .grant = BY_DEPLOY, .urgent = true, .job = "application", .is_for_application = true,
-            .also_for = "applyJob", .optional = "number", .has_plan = true, .run = cmd_abort_release),
-    REMOVES(REVERT_APPLICATION, .grant = BY_DEPLOY, .urgent = true, .job = "application", .is_for_application = true,
-            .also_for = "applyJob", .optional = "number evenIfBlocked keepDataJobs fullWatch", .excludes_java = true,
-            .has_plan = true, .run = cmd_revert_application),
-    REMOVES(DESTROY_APPLICATION, .grant = BY_DEPLOY, .job = "application", .is_for_application = true,
-            .also_for = "applyJob", .optional = "withData ifExists", .excludes_java = true,
-            .run = cmd_destroy_application),
     REMOVES(SCALE_JOB, .grant = BY_DEPLOY, .job = "job", .has_plan = true, .run = cmd_scale_job),
     REMOVES(RESTART_JOB, .grant = BY_DEPLOY, .job = "job", .optional = "instances settings restartId",
             .also_for = "restartShards", .checks_in_steps = true, .has_plan = true, .run = cmd_restart_job),
@@ -120,24 +75,8 @@ const struct method method_table[] = {
     REMOVES(STOP_JOB, .grant = BY_DEPLOY, .urgent = true, .job = "job", .has_plan = true, .run = cmd_stop_job),
     WRITES(START_JOB, .grant = BY_DEPLOY, .job = "job", .run = cmd_start_job),
     REMOVES(FORGET_JOB, .grant = BY_DEPLOY, .job = "job", .run = cmd_forget_job),
-    WRITES(BACKUP_VOLUME, .grant = BY_DEPLOY, .job = "job", .optional = "instance shared stop live",
-           .excludes_java = true, .run = cmd_backup_volume),
-    READS(LIST_VOLUME_BACKUPS, .grant = BY_DEPLOY, .needs_leader = true, .job = "job", .optional = "instance shared",
-          .run = cmd_list_volume_backups),
-    WRITES(DELETE_VOLUME_BACKUPS, .job = "job", .optional = "shared", .excludes_java = true,
-           .run = cmd_delete_volume_backups),
-    WRITES(RESTORE_VOLUME, .job = "job",
-           .optional = "instance shared source sourceInstance stop description rehearse copiedMs prefersNewDump",
-           .excludes_java = true, .run = cmd_restore_volume),
     REMOVES(DELETE_VOLUME, .grant = BY_DESTROY, .job = "job", .optional = "shared", .excludes_java = true,
-            .run = cmd_delete_data),
-    WRITES(EXPORT_VOLUME, .job = "job", .optional = "volumeId stop live shared copyId", .excludes_java = true,
-           .run = cmd_export_data),
-    WRITES(IMPORT_VOLUME, .job = "job", .optional = "stop description shared foreignDump preset", .excludes_java = true,
-           .run = cmd_import_volume),
-    WRITES(MOVE_VOLUME, .job = "job", .optional = "host", .excludes_java = true, .run = cmd_move_volume),
-    WRITES(USE_VOLUME, .job = "job", .optional = "stop force shared", .excludes_java = true, .run = cmd_use_volume),
-    WRITES(ABORT_VOLUME_TRANSFER, .job = "job", .optional = "shared rehearsal", .run = cmd_abort_volume_transfer),
+            .run = cmd_delete_volume),
     WRITES(SET_SECRET, .grant = BY_DEPLOY, .role = "role", .environment = "environment", .checks_arguments = true,
            .excludes_java = true, .checks_in_steps = true, .has_plan = true, .run = cmd_set_secret),
     REMOVES(DELETE_SECRET, .grant = BY_DEPLOY, .role = "role", .environment = "environment",
@@ -146,7 +85,6 @@ const struct method method_table[] = {
            .excludes_java = true, .run = cmd_restore_secret),
     WRITES(COPY_SECRETS, .grant = BY_DEPLOY, .role = "role", .environment = "environment", .also_for = "setSecret",
            .optional = "replace after", .excludes_java = true, .run = cmd_copy_secrets),
-    WRITES(RENEW_CERTIFICATE, .grant = BY_DEPLOY, .job = "job", .run = cmd_renew_certificate),
     WRITES(PROMOTE_JOB_UPDATE, .grant = BY_DEPLOY, .job = "key.job", .run = cmd_promote_job_update),
     WRITES(CREATE_JOB, .grant = BY_DEPLOY, .job = "description.key", .run = cmd_create_job),
     WRITES(SCHEDULE_CRON_JOB, .grant = BY_DEPLOY, .job = "description.key", .run = cmd_schedule_cron_job),
@@ -172,7 +110,6 @@ const struct method method_table[] = {
     WRITES(SET_QUOTA, .role = "ownerRole", .run = cmd_set_quota),
     WRITES(FORCE_TASK_STATE, .run = cmd_force_task_state),
     WRITES(PERFORM_BACKUP),
-    WRITES(BACKUP_OFFSITE, .excludes_java = true, .run = cmd_backup_offsite),
     /* It hands out the whole state, so it is audited and closed to other origins, as a change is. */
     WRITES(DOWNLOAD_BACKUP),
     READS(LIST_BACKUPS),
@@ -192,14 +129,7 @@ const struct method method_table[] = {
     REMOVES(SLA_DRAIN_HOSTS, .urgent = true, .optional = "evenIfBlocked", .checks_in_steps = true,
             .has_plan = true, .run = cmd_sla_drain_hosts),
     WRITES(SNAPSHOT),
-    READS(GET_EDGE_STATE, .grant = BY_EDGE, .needs_leader = true, .run = cmd_get_edge_state),
-    READS(GET_ADDRESS_STATE, .needs_leader = true, .run = cmd_get_address_state),
-    /* It stores nothing, and each edge calls it every second, so it is not audited as a write is. */
-    READS(REPORT_TRAFFIC, .grant = BY_EDGE, .needs_leader = true, .also_for = "getEdgeState",
-          .run = cmd_report_traffic),
     WRITES(REENCRYPT_SECRETS, .run = cmd_reencrypt_secrets),
-    READS(GET_EDGE_CERTIFICATES, .grant = BY_EDGE, .needs_leader = true, .checks_arguments = true,
-          .also_for = "getEdgeState", .run = cmd_get_edge_certificates),
     WRITES(CREATE_TOKEN, .optional = "lifetimeSecs", .excludes_java = true, .run = cmd_create_token),
     READS(LIST_TOKENS, .needs_leader = true, .run = cmd_list_tokens),
     REMOVES(REVOKE_TOKEN, .urgent = true, .run = cmd_revoke_token),
@@ -213,12 +143,25 @@ const struct method method_table[] = {
     REMOVES(PRUNE_TASKS, .query = "query", .run = cmd_prune_tasks),
 };
 /* clang-format on */
-static_assert(sizeof(method_table) / sizeof(method_table[0]) == API_METHODS, "a method of the IDL has no row");
+
+const struct method *method_of(enum api_method id)
+{
+    assert(id < API_METHODS);
+    if (own_methods[id].idl) return &own_methods[id];
+    return sched_extension.methods ? &sched_extension.methods[id] : NULL;
+}
+
+const struct method *method_next(const struct method *previous)
+{
+    for (int id = previous ? (int)method_id(previous) + 1 : 0; id < API_METHODS; id++)
+        if (method_of(id)) return method_of(id);
+    return NULL;
+}
 
 const struct method *method_find(struct str name)
 {
-    for (const struct method *m = method_table; m < method_table + API_METHODS; m++)
-        if (str_eq(str_c(m->idl->name), name)) return m;
+    for (int id = 0; id < API_METHODS; id++)
+        if (str_eq(str_c(api_methods[id].name), name)) return method_of(id);
     return NULL;
 }
 

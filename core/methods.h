@@ -1,5 +1,5 @@
-/* The methods of the RPC: one row for each method of the IDL. Encodings, dispatch, permissions and the list of methods
- * that clients can read (GET /api/v1) all follow from this table. */
+/* The methods of the RPC: one row for each method of the IDL, in methods.c or core/platform/methods.c. Encodings,
+ * dispatch, permissions and the list of methods that clients can read (GET /api/v1) all follow from these rows. */
 #ifndef AURORA_CORE_METHODS_H
 #define AURORA_CORE_METHODS_H
 
@@ -7,11 +7,13 @@
 
 #include "api.gen.h"
 
-/* Indexed by enum api_method; API_METHODS rows. */
-extern const struct method method_table[];
+/* NULL only for a method of the platform, in a program that is linked without it. */
+const struct method *method_of(enum api_method id);
+/* The first method if `previous` is NULL, and NULL after the last. */
+const struct method *method_next(const struct method *previous);
 static inline enum api_method method_id(const struct method *m)
 {
-    return (enum api_method)(m - method_table);
+    return (enum api_method)(m->idl - api_methods);
 }
 
 /* NULL if there is no method of that name. Names are case-sensitive. */

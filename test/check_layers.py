@@ -21,11 +21,15 @@ MODULES = {
                         "isa-l"}),
 }
 # The subfolders of a module, lowest first: each may include itself and those before it. Files that lie in the module's
-# own folder may include all of them.
+# own folder may include all of them, unless the list has a place for that folder, "".
 SUBFOLDERS = {
-    "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tokens", "tasks", "usage", "record", "platform/network/routes", "operation", "volumes", "placement", "quota", "platform/network/traffic", "replace", "jobs", "sla", "cron",
-             "update", "restart", "platform/backup/transfer", "per_agent", "maintenance", "deploy", "status", "platform/network/addresses", "platform/apps/release", "secrets", "platform/network/certificates", "platform/network/edges", "platform/backup/offsite",
-             "platform/apps/destruction"],
+    "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tokens", "tasks", "usage", "record", "operation",
+             "volumes", "placement", "quota", "replace", "jobs", "sla", "cron", "update", "restart", "per_agent", "maintenance",
+             "deploy", "status", "secrets",
+             "",  # the scheduler's own tables, which may not name the platform either
+             "platform/network/routes", "platform/network/traffic", "platform/backup/transfer", "platform/network/addresses",
+             "platform/apps/release", "platform/network/certificates", "platform/network/edges", "platform/backup/offsite",
+             "platform/apps/destruction", "platform"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["agent/names", "agent/output", "agent/transfer", "local/master", "local/agent/process", "local/agent", "local"],
     "admin": ["client/lib", "client/jobfile", "client/compose", "client/update", "client/job", "client/task",
@@ -47,6 +51,7 @@ PURE_FOLDERS = {"log/paxos"}
 # Functions and variables that a lower subfolder uses although a higher one defines them, with the reason.
 UPWARD = {
     "sched_features": "the table of callbacks through which core/sched reaches the features without naming them",
+    "sched_extension": "the same for the features and methods of core/platform",
 }
 # At the start of a line: the name of a function with a body, or of a variable.
 DEFINITION = re.compile(r"^(?!typedef|extern)(static )?\w[\w *\n]*?[ *\n](\w+)"
@@ -76,11 +81,13 @@ def check_subfolder(path, n, name):
     target, _, target_sub = os.path.dirname(name).partition("/")
     if name.startswith("admin/client/") and not path.startswith("admin/client/"):
         complain(path, n, f"the server may not include {name}")
+    if name.startswith("core/platform/") and module not in ("core", "admin"):
+        complain(path, n, f"{module}/ may not include {name}")
     if name.startswith("mesos/local/") and not path.startswith("mesos/local/"):
         complain(path, n, f"the scheduler may not include {name}")
     if target == "mesos" and not target_sub:  # the protocol, on which mesos/local builds
         return
-    if not order or not sub or target != module or name in SHARED_HEADERS:
+    if not order or (not sub and sub not in order) or target != module or name in SHARED_HEADERS:
         return
     sub, target_sub = layer_of(sub, order), layer_of(target_sub, order)
     if sub not in order:

@@ -61,7 +61,7 @@ SANITIZED_E2E = {"test_aurora_recordings", "test_backup", "test_dns", "test_faul
 COUNTING_E2E = {"test_costs", "test_metric_pages"}
 # These compute on virtual time. They have a queue of their own, and a lower priority: they take the CPU time that the
 # other programs leave, which mostly wait and have real timeouts.
-COMPUTING, COMPUTING_NICE = ("core_", "sim_"), 7
+COMPUTING, COMPUTING_NICE = ("core_", "platform_", "sim_"), 7
 # Of the others, this many more than there are cores run side by side. Sanitized groups of schedulers need a larger share.
 EXTRA_JOBS_QUICK, EXTRA_JOBS = 4, 2
 # These judge response times, so each runs alone, after all others.

@@ -21,7 +21,7 @@ C_LIBRARY = re.compile(r"(ld-linux.*|lib(c|m|pthread|dl|rt|resolv|util|nss_.*))\
 PROGRAMS = ("aurora-scheduler", "mesos-local", "aurora", "aurora-names", "aurora-output", "aurora-volume")
 # Directories of the installation, and their places in the archive.
 PLACES = {"bin": "bin", "share/aurora": "share/aurora", "share/aurora-scheduler/trial": "share/aurora-scheduler/trial",
-          "share/aurora-mesos": "share/aurora-mesos",
+          "share/aurora-mesos": "share/aurora-mesos", "share/doc/aurora-scheduler/core": "core",
           "share/man": "share/man", "share/doc/aurora-scheduler/docs": "docs", "share/doc/aurora-scheduler/examples": "examples/scheduler"}
 RECOVERY_TOOL = '#!/bin/sh\nexec "$(dirname "$0")/aurora-scheduler" recovery-tool "$@"\n'
 
@@ -49,7 +49,7 @@ def main(prefix, out):
         package, text = licence(library)
         files[f"lib/{os.path.basename(library)}"] = os.path.realpath(library)
         files[f"lib/licences/{package}"] = text
-    for path in ("LICENSE", "NOTICE", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "core/thrift/idl/api.thrift"):
+    for path in ("LICENSE", "NOTICE", "README.md", "CHANGELOG.md", "CONTRIBUTING.md"):
         files[path] = os.path.join(ROOT, path)
     files["examples/mesos/aurora-mesos"] = os.path.join(ROOT, "admin/packaging/mesos/aurora-mesos.default")
     with zipfile.ZipFile(out + ".new", "w", zipfile.ZIP_DEFLATED) as z, tempfile.TemporaryDirectory() as units:

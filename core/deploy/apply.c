@@ -14,14 +14,12 @@
 #include "core/placement/queue/secrets.h"
 #include "core/record/instances.h"
 #include "core/record/record.h"
-#include "core/platform/network/routes/passwords.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/store/job_names.h"
 #include "core/tasks/kills.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
-#include "core/platform/network/traffic/traffic.h"
 #include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
@@ -208,6 +206,13 @@ static enum route_claim claim_of_routes(const struct deployment *d)
     return ROUTES_ASK;
 }
 
+static struct deployed_job as_deployed(const struct deployment *d)
+{
+    return (struct deployed_job){ .task = d->job->task_config,
+                                  .claim = claim_of_routes(d),
+                                  .update_request = d->update.api };
+}
+
 static bool source_ok(struct command *c, const struct api_job_source *source)
 {
     if (!source) return true;
@@ -275,7 +280,7 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     const struct api_job_update_request *api = d->update.api;
     if (!update_scope_ok(c, api->task_config, api->settings) || !per_agent_mode_ok(c, api->task_config)) return false;
     if (!surge_request_ok(c, api->task_config, api->metadata, api->n_metadata)) return false;
-    if (!error_rate_request_ok(c, api)) return false;
+    if (!features_admit_deployment(c, DEPLOY_CHECK_UPDATE, as_deployed(d))) return false;
 
     d->config = config_accept(c, d->job->task_config);
     if (!d->config) return false;
@@ -295,7 +300,7 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
         command_warn(c, STR("no agent in service satisfies \"where\", so the job has no instance until one does"));
     if (c->s->config.dns_domain.n) warn_of_names(d, c);
     if (path_terms_of(d) == PATHS_START_EMPTY) (void)kept_paths_admit(c, d->job->task_config, PATHS_START_EMPTY);
-    routes_warn(c, d->job->task_config, claim_of_routes(d));
+    features_note_deployment(c, DEPLOY_WARN, as_deployed(d));
     if (d->action == API_DEPLOY_ACTION_UPDATE && !d->under_way) warn_of_raised_stop(d, c);
     if (d->action == API_DEPLOY_ACTION_NONE)
         update_settings_compare(d, c);
@@ -316,14 +321,13 @@ static bool is_file_of_one_job(const struct deployment *d, const struct command 
     return c->method && !d->update.terms.is_without_file;
 }
 
-static bool file_may_have_routes(const struct deployment *d, struct command *c)
+static bool features_admit_file(const struct deployment *d, struct command *c)
 {
-    if (!passwords_admit_job(c, d->job->task_config)) return false;
+    if (!features_admit_deployment(c, DEPLOY_ADMIT_FILE, as_deployed(d))) return false;
 
     /* As in a release, a secret that an unchanged job has lost is a problem of its own. */
     if (d->request->even_if_blocked || d->action == API_DEPLOY_ACTION_NONE) return true;
-    struct str missing = routes_missing_secret(c->s, d->job->task_config, c->a);
-    return !missing.p || REJECT(c, "%s.", missing.p);
+    return features_admit_deployment(c, DEPLOY_ADMIT_SECRETS, as_deployed(d));
 }
 
 /* Says what to do in the cases for which the operations have only Aurora's messages. */
@@ -350,9 +354,9 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
         return false;
     if (!is_known_version && !job_can_be_placed(c, d->job)) return false;
 
-    if (!routes_admit(c, d->job->task_config, claim_of_routes(d))) return false;
+    if (!features_admit_deployment(c, DEPLOY_ADMIT, as_deployed(d))) return false;
     if (!audit_message_ok(c, d->request->message) || !deployment_may_begin(c, d->job->key)) return false;
-    return !is_file_of_one_job(d, c) || file_may_have_routes(d, c);
+    return !is_file_of_one_job(d, c) || features_admit_file(d, c);
 }
 
 /* During an update or a kill, instances that match the file now may be replaced in a moment. */
@@ -405,11 +409,13 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
     }
     if (!c->is_dry && !terms->kept_version && c->response->response_code == API_RESPONSE_CODE_OK)
         kept_paths_commit(c->s, d->job->task_config, path_terms);
-    if (is_file_of_one_job(d, c)) passwords_begin_job(c, d->job->task_config, started ? started->key : NULL);
-    if (c->method && terms->reverts_to && !c->is_dry && c->response->response_code == API_RESPONSE_CODE_OK)
-        passwords_keep(c->s, d->job->task_config);
-    if (d->request->take_routes) routes_take(c, d->job->task_config);
-    return started ? started->key : NULL;
+
+    struct deployed_job deployed = as_deployed(d);
+    deployed.update = started ? started->key : NULL;
+    if (is_file_of_one_job(d, c)) features_note_deployment(c, DEPLOY_BEGIN_FILE, deployed);
+    if (c->method && terms->reverts_to) features_note_deployment(c, DEPLOY_BEGIN_REVERT, deployed);
+    features_note_deployment(c, DEPLOY_BEGIN, deployed);
+    return deployed.update;
 }
 
 struct surge_option deployment_surge(const struct deployment *d)
@@ -440,7 +446,7 @@ void deployment_apply(struct command *c, const struct api_deploy_request *reques
     struct api_apply_job_result *result = ARENA_NEW(c->a, struct api_apply_job_result);
     *result = (struct api_apply_job_result){ .key = d.job->key, .has_action = true, .action = d.action };
     if (d.is_in_place) THRIFT_SET(result, in_place, true);
-    struct url_list urls = routes_urls(c->s, d.job->task_config, c->a);
+    struct str_list urls = features_urls(c->s, d.job->task_config, c->a);
     if (urls.n) THRIFT_SET(result, urls, urls.v);
     result->n_urls = urls.n;
     command_result(c)->apply_job_result = result;

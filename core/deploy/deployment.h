@@ -74,8 +74,6 @@ struct api_job_configuration job_as_reverted(struct sched *s, const struct api_j
 /* stop.c: starts a job that has neither instances nor a schedule, with this many instances; 0: with those it had. */
 void job_resume(struct command *c, const struct api_job_record *r, int32_t instances);
 void job_stop(struct command *c, const struct api_job_key *key, struct str message);
-/* Stops the job. Unlike after a stop by a user, routes that it has taken over return to their earlier jobs. */
-void job_retire(struct command *c, const struct api_job_key *key, struct str message);
 
 /* forget.c */
 void job_forget(struct command *c, const struct api_job_key *key);

@@ -4,8 +4,6 @@
 #include "core/record/record.h"
 #include "core/thrift/task_allow.h"
 
-/* ---------------- reverts ---------------- */
-
 static struct str allow_of(const struct api_task_config *task)
 {
     struct str list = task_option(task, OPTION_ALLOW);
@@ -50,28 +48,9 @@ struct str allow_of_both(const struct api_task_config *earlier, const struct api
     return list;
 }
 
-static void warn_of_kept_password(struct command *c, const struct api_task_config *earlier)
-{
-    const struct routed_job *job = routes_of_job(c->s, earlier->job);
-    if (!job) return;
-
-    struct route_list served = routes_as_served(c->s, job, c->a), routes = task_routes(earlier, c->a);
-    for (const struct api_route *r = served.v; r < served.v + served.n; r++) {
-        const struct api_route *own = route_find(job->routes, r->host, r->path);
-        const struct api_route *same = route_serving(routes, r->host, r->path);
-        if (!own || !route_password_in(own, job->key->environment).p) continue;
-        if (same && str_eq(route_password_in(same, job->key->environment), r->password_secret)) continue;
-        if (!same && !routes.n) continue;
-
-        WARN(c, "the revert keeps the password of %s, in job %.*s; only a file changes it", route_text(r, c->a),
-             STR_ARG(job->key->name));
-        return;
-    }
-}
-
 void warn_of_kept_access(struct command *c, const struct api_task_config *earlier)
 {
-    warn_of_kept_password(c, earlier);
+    features_note_deployment(c, DEPLOY_WARN_OF_REVERT, (struct deployed_job){ .task = earlier });
 
     const struct api_job_key *key = earlier->job;
     struct str present = allow_of(record_job(c->s, record_load(c->s, key, c->a)).task_config);
@@ -81,52 +60,4 @@ void warn_of_kept_access(struct command *c, const struct api_task_config *earlie
         WARN(c, "the revert does not restore \"allow: %.*s\", in job %.*s; only a file does", STR_ARG(pattern),
              STR_ARG(key->name));
     }
-}
-
-/* ---------------- releases ---------------- */
-
-static struct deployed_file file_of(const struct api_release_request *request, bool deploys_whole_role)
-{
-    return (struct deployed_file){ .jobs = request->jobs,
-                                   .n_jobs = request->n_jobs,
-                                   .application = request->application,
-                                   .deploys_whole_role = deploys_whole_role };
-}
-
-enum password_verdict openings_admit_release(struct command *c, const struct api_release_request *request,
-                                             bool deploys_whole_role)
-{
-    return passwords_admit(c, file_of(request, deploys_whole_role));
-}
-
-bool openings_begin_release(struct sched *s, const struct api_stored_release *r,
-                            const struct api_release_request *request)
-{
-    if (!routes_are_ready(s)) return false;
-    if (!r->info->reverts_to) passwords_begin_release(s, file_of(request, r->deploys_whole_role));
-    for (uint32_t i = 0; r->info->reverts_to && i < request->n_jobs; i++)
-        passwords_keep(s, request->jobs[i].description->task_config);
-    return true;
-}
-
-static enum deployment_progress progress_of(const struct api_release *r)
-{
-    if (r->state == API_RELEASE_STATE_SUCCEEDED) return DEPLOYMENT_SUCCEEDED;
-    if (r->state != API_RELEASE_STATE_DEPLOYING || r->failure) return DEPLOYMENT_FAILED;
-
-    /* A smoke test follows the services, and may call what the file has opened. */
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        if (j->action == API_RELEASE_ACTION_RUN || j->action == API_RELEASE_ACTION_STOP) continue;
-        if (j->action != API_RELEASE_ACTION_SCHEDULE && j->state != API_RELEASE_JOB_STATE_DONE)
-            return DEPLOYMENT_UNDER_WAY;
-    }
-    return DEPLOYMENT_HAS_REPLACED;
-}
-
-void openings_follow_release(struct sched *s, const struct api_release *r)
-{
-    /* A rollback needs the passwords of the hosts that it brings back, so the change lasts until its end. */
-    enum deployment_progress progress = progress_of(r);
-    if (progress == DEPLOYMENT_FAILED && !r->finished_ms) progress = DEPLOYMENT_UNDER_WAY;
-    for (uint32_t i = 0; i < r->n_jobs; i++) passwords_follow_release(s, r->application, r->jobs[i].key, progress);
 }

@@ -15,7 +15,6 @@
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
-#include "core/platform/network/routes/routes.h"
 
 struct str deployment_error(const struct api_response *r, struct arena *a)
 {
@@ -274,7 +273,7 @@ void cmd_plan_job(struct command *c)
     else if (canaries && plan->updated && canaries < plan->added + plan->updated + plan->removed)
         THRIFT_SET(plan, canaries, canaries);
 
-    struct url_list urls = routes_urls(c->s, d.job->task_config, c->a);
+    struct str_list urls = features_urls(c->s, d.job->task_config, c->a);
     if (urls.n) THRIFT_SET(plan, urls, urls.v);
     plan->n_urls = urls.n;
 

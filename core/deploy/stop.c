@@ -6,7 +6,6 @@
 #include "core/jobs/commands.h"
 #include "core/record/facts.h"
 #include "core/record/record.h"
-#include "core/platform/network/routes/routes.h"
 #include "core/sched/long_command.h"
 #include "core/sched/plan.h"
 #include "core/thrift/job_key.h"
@@ -66,13 +65,6 @@ void job_stop(struct command *c, const struct api_job_key *key, struct str messa
     bool has_room = state_has_room(c->s, tbinary_size(&api_job_configuration_desc, job));
     cron_unschedule(c->s, key);
     record_stopped(c->s, key, has_room ? job : NULL);
-}
-
-void job_retire(struct command *c, const struct api_job_key *key, struct str message)
-{
-    job_stop(c, key, message);
-    if (c->response->response_code != API_RESPONSE_CODE_OK) return;
-    routes_pass_on(c->s, job_config(c->s, key));
 }
 
 static bool stop_has_consent(struct command *c, const struct api_job_key *key)

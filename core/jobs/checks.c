@@ -63,7 +63,7 @@ static bool features_accept(struct command *c, const struct api_task_config *tas
     warn_if_confined(c, task);
     if (!storage_accept(c, task) || !data_accept(c, task)) return false;
     if (deploys_without_options(c) && !kept_paths_admit(c, task, PATHS_STRICT)) return false;
-    for (const struct sched_feature *const *f = sched_features; *f; f++)
+    for (const struct sched_feature *const *f = c->s->features; *f; f++)
         if ((*f)->accepts_config && !(*f)->accepts_config(c, task)) return false;
     return true;
 }

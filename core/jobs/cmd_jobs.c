@@ -12,7 +12,6 @@
 #include "core/tasks/creation.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_options.h"
-#include "core/platform/network/routes/passwords.h"
 
 #include <assert.h>
 
@@ -69,9 +68,11 @@ void cmd_create_job(struct command *c)
         return;
     }
     if (!job_can_be_placed(c, job)) return;
-    if (!routes_admit(c, job->task_config, ROUTES_ASK) || !passwords_admit_job(c, job->task_config)) return;
+    struct deployed_job deployed = { .task = job->task_config, .claim = ROUTES_ASK };
+    if (!features_admit_deployment(c, DEPLOY_ADMIT, deployed)) return;
+    if (!features_admit_deployment(c, DEPLOY_ADMIT_FILE, deployed)) return;
     job_create(c, job, &(struct change_terms){ 0 });
-    passwords_begin_job(c, job->task_config, NULL);
+    features_note_deployment(c, DEPLOY_BEGIN_FILE, deployed);
 }
 
 /* ---------------- addInstances ---------------- */

@@ -5,7 +5,6 @@
 #include "core/placement/fit/holds.h"
 #include "core/placement/volumes/storage_checks.h"
 #include "core/quota/quota.h"
-#include "core/platform/network/routes/reach.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/health.h"
@@ -170,7 +169,7 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     }
 
     bool needs_edge = gate_checks(w, CHECK_EDGE) && !w->even_if_blocked && task_is_available(s, w->task);
-    if (needs_edge && !edges_would_follow(s, w->task)) {
+    if (needs_edge && features_delay_stop(s, w->task)) {
         room_wait_end(s, &r->room);
         return GATE_WAITS_FOR_EDGE;
     }

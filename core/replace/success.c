@@ -5,7 +5,6 @@
 #include "core/replace/surge.h"
 #include "core/placement/fit/holds.h"
 #include "core/record/record.h"
-#include "core/platform/network/routes/reach.h"
 #include "core/sched/read.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/failed_checks.h"
@@ -137,7 +136,7 @@ static struct instance_finding judge_reach(struct sched *s, const struct service
                                            int64_t spare_ms)
 {
     struct arena *a = &s->step.scratch;
-    struct task_reach r = reach_of_task(s, t);
+    struct task_reach r = features_reach(s, t);
     if (r.reach == REACH_EVERY_EDGE) return (struct instance_finding){ FOUND_PASSED, NULL };
 
     bool is_late = min_i64(q->waited_ms, spare_ms) > (r.has_failed ? REACH_PATIENCE_MS : q->deadline_ms);

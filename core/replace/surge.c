@@ -11,7 +11,6 @@
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
-#include "core/platform/network/routes/reach.h"
 #include "core/sched/group_support.h"
 #include "core/store/update_status.h"
 #include "core/tasks/availability.h"
@@ -22,7 +21,6 @@
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
 #include "core/thrift/task_routes.h"
-#include "core/platform/network/traffic/traffic.h"
 
 #include <assert.h>
 
@@ -206,7 +204,7 @@ static bool is_excused(struct sched *s, const struct task *t, const struct surge
 /* On a quiet service, the watch may end before update.max_error_rate has enough requests to reject the extra. */
 static bool has_passed_watch(const struct sched *s, const struct task *extra, const struct surge_terms *terms)
 {
-    int64_t extension_ms = terms->watch_ms && error_rate_doubts(s, extra) ? DOUBT_MS : 0;
+    int64_t extension_ms = terms->watch_ms && features_judge_requests(s, extra) == REQUESTS_DOUBTED ? DOUBT_MS : 0;
     return task_age_ms(s, extra) >= terms->watch_ms + extension_ms;
 }
 
@@ -228,7 +226,7 @@ static struct census take_census(struct sched *s, const struct job *j, const str
         }
         if (t->is_extra) {
             c.own++;
-            bool is_reached = !w || w->even_if_blocked || reach_of_task(s, t).reach != REACH_NONE;
+            bool is_reached = !w || w->even_if_blocked || features_reach(s, t).reach != REACH_NONE;
             c.covering += is_available && is_reached && has_passed_watch(s, t, terms);
 
             /* An extra that waits for the same dependency as the task does is as good as the task. */

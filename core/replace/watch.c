@@ -5,12 +5,10 @@
 #include "core/placement/agents/black_holes.h"
 #include "core/placement/placement.h"
 #include "core/record/record.h"
-#include "core/platform/network/routes/reach.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/health.h"
 #include "core/tasks/pulling.h"
 #include "core/tasks/stop_cause.h"
-#include "core/platform/network/traffic/traffic.h"
 
 /* ---------------- failures ---------------- */
 
@@ -64,7 +62,7 @@ bool watch_finds_unreachable(const struct sched *s, const struct watch *w, const
 {
     if (!w->needs_edge || !task_is_available(s, t) || task_age_ms(s, t) < w->ms + REACH_PATIENCE_MS) return false;
 
-    struct task_reach r = reach_of_task(s, t);
+    struct task_reach r = features_reach(s, t);
     return r.reach == REACH_NONE && r.has_failed;
 }
 
@@ -75,7 +73,7 @@ int64_t watch_failures(const struct sched *s, const struct watch *w, const struc
 
     /* So has one that no request can reach, or whose version fails too many of them. */
     if (watch_finds_unreachable(s, w, t)) return w->max_failures + 1;
-    if (w->judges_requests && error_rate_rejects(s, t)) return w->max_failures + 1;
+    if (w->judges_requests && features_judge_requests(s, t) == REQUESTS_REJECTED) return w->max_failures + 1;
     return count_exits(s, w, t);
 }
 
@@ -109,7 +107,7 @@ enum replacement_stage watch_judge(const struct sched *s, const struct watch *w,
         *stable_ms = s->mono_ms + (age_ms < w->ms ? w->ms - age_ms : 0);
     }
     if (s->mono_ms < passing_ms(s, w, *stable_ms)) return STAGE_WATCHED;
-    return w->needs_edge && reach_of_task(s, t).reach == REACH_NONE ? STAGE_WATCHED : STAGE_PASSED;
+    return w->needs_edge && features_reach(s, t).reach == REACH_NONE ? STAGE_WATCHED : STAGE_PASSED;
 }
 
 int64_t watch_next_ms(const struct sched *s, const struct replacement *r)

@@ -4,9 +4,9 @@
  *        ▲                     │ exits, or is not available in time
  *        └──the next round── failed
  *
- * A restart is a field of the job's record (JobRestart in api.thrift), and is stored in the transaction that restarts
- * the tasks. A new leader therefore goes on where the last one has stopped. Java Aurora and releases up to 0.3.0 ignore
- * the field, so under them the restart just does not continue.
+ * A restart is a field of the job's record (JobRestart in scheduler.thrift), and is stored in the transaction that
+ * restarts the tasks. A new leader therefore goes on where the last one has stopped. Java Aurora and releases up to
+ * 0.3.0 ignore the field, so under them the restart just does not continue.
  *
  * It is no job update. It makes no version, each instance keeps its config and its volume, and it locks nothing: it
  * passes over instances that users have removed, and ends when the job is stopped or an update begins. */

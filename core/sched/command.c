@@ -234,6 +234,16 @@ static bool method_suits_group(struct command *c)
     return command_ready(c) && command_group_ok(c, arena_textf(c->a, "The method %s", c->method->idl->name));
 }
 
+static void run_handler(struct command *c)
+{
+    const struct method *added =
+        sched_extension.methods ? &sched_extension.methods[c->method->idl - api_methods] : NULL;
+    if (added && added->run)
+        added->run(c);
+    else
+        c->method->run(c);
+}
+
 void command_run(struct sched *s, const struct sched_event *ev)
 {
     struct command c;
@@ -254,7 +264,7 @@ void command_run(struct sched *s, const struct sched_event *ev)
     }
     for (uint32_t i = 0; i < ev->command.options.n_warnings; i++) command_warn(&c, ev->command.options.warnings[i]);
     if (c.method->run)
-        c.method->run(&c);
+        run_handler(&c);
     else
         command_fail(&c, API_RESPONSE_CODE_ERROR, "%s needs backups, and -backup_dir is not set.", c.method->idl->name);
     if (c.is_dry) {

@@ -44,4 +44,9 @@ struct method {
     void (*run)(struct command *c);
 };
 
+/* The rows of a table that is indexed by enum api_method. */
+#define READS(id, ...) [API_METHOD_##id] = { .idl = &api_methods[API_METHOD_##id], __VA_ARGS__ }
+#define WRITES(id, ...) READS(id, .writes = true, __VA_ARGS__)
+#define REMOVES(id, ...) WRITES(id, .removes = true, __VA_ARGS__)
+
 #endif

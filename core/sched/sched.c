@@ -17,6 +17,18 @@ static void **state_of(struct sched *s, const struct sched_feature *feature)
     return (void **)((char *)s + feature->state.pointer_at);
 }
 
+static void list_features(struct sched *s)
+{
+    uint32_t n = 0, n_added = 0;
+    for (const struct sched_feature *const *own = sched_features; *own; own++) {
+        assert(n + 1 + sched_extension.n_features - n_added <= MAX_FEATURES);
+        s->features[n++] = *own;
+        while (n_added < sched_extension.n_features && sched_extension.features[n_added].after == *own)
+            s->features[n++] = sched_extension.features[n_added++].feature;
+    }
+    assert(n_added == sched_extension.n_features);
+}
+
 struct sched *sched_new(const struct sched_config *c, struct stats *stats)
 {
     assert(stats);
@@ -26,10 +38,12 @@ struct sched *sched_new(const struct sched_config *c, struct stats *stats)
     s->store = store_new();
     s->rng.state = c->seed;
     sched_counters_init(s);
-    size_t n_listeners = 0;
-    for (const struct sched_feature *const *m = sched_features; *m; m++) {
+    list_features(s);
+    size_t n_listeners = 0, n_hooked = 0;
+    for (const struct sched_feature *const *m = s->features; *m; m++) {
         if ((*m)->on_task_changed) s->changes.listeners[n_listeners++] = *m;
         assert(n_listeners < sizeof(s->changes.listeners) / sizeof(const struct sched_feature *));
+        if (feature_has_hooks(*m)) s->hooked[n_hooked++] = *m;
         if ((*m)->state.size) *state_of(s, *m) = xcalloc(1, (*m)->state.size);
         if ((*m)->init) (*m)->init(s);
     }
@@ -59,11 +73,11 @@ void sched_free(struct sched *s)
     assert(!s->step.update);
     long_commands_release(s);
     cancel_timers(s);
-    for (const struct sched_feature *const *m = sched_features; *m; m++) {
+    for (const struct sched_feature *const *m = s->features; *m; m++) {
         if ((*m)->release) (*m)->release(s);
         cancel_timers(s); /* those that it has set, also of other features */
     }
-    for (const struct sched_feature *const *m = sched_features; *m; m++)
+    for (const struct sched_feature *const *m = s->features; *m; m++)
         if ((*m)->state.size) free(*state_of(s, *m));
 
     free(s->changes.v);
@@ -109,10 +123,10 @@ int64_t task_age_ms(const struct sched *s, const struct task *t)
     return age >= 0 ? age : s->mono_ms - s->leading_ms;
 }
 
-static uint32_t replayed_states(void)
+static uint32_t replayed_states(const struct sched *s)
 {
     uint32_t states = 0;
-    for (const struct sched_feature *const *m = sched_features; *m; m++) states |= (*m)->replayed_states;
+    for (const struct sched_feature *const *m = s->features; *m; m++) states |= (*m)->replayed_states;
     return states;
 }
 
@@ -122,7 +136,7 @@ static void on_leading(struct sched *s)
     assert(!s->leading);
     s->leading = true;
     s->leading_ms = s->mono_ms;
-    struct task_list l = store_status_tasks(s->store, replayed_states(), &s->step.scratch);
+    struct task_list l = store_status_tasks(s->store, replayed_states(s), &s->step.scratch);
     struct aged *v = ARENA_ARRAY(&s->step.scratch, struct aged, l.n);
     for (uint32_t i = 0; i < l.n; i++) v[i] = (struct aged){ task_last_event_ms(l.v[i]), l.v[i] };
     if (l.n) qsort(v, l.n, sizeof(*v), by_last_event);
@@ -235,13 +249,13 @@ void sched_step(struct sched *s, const struct sched_event *ev, struct sched_upda
     step_begin(&s->step, s->store, update);
     s->step.refers_to_configs = s->config.dlog_config_references && !sched_group_is_mixed(s);
     handle(s, ev);
-    for (const struct sched_feature *const *m = sched_features; *m && ev->type != EV_TIMER; m++)
+    for (const struct sched_feature *const *m = s->features; *m && ev->type != EV_TIMER; m++)
         if ((*m)->on_event)
             (*m)->on_event(s, ev);
         else if ((*m)->on_leading && ev->type == EV_LEADING)
             (*m)->on_leading(s);
     changes_announce(s);
-    for (const struct sched_feature *const *m = sched_features; *m; m++)
+    for (const struct sched_feature *const *m = s->features; *m; m++)
         if ((*m)->on_step_end) (*m)->on_step_end(s);
     step_end(&s->step);
 }

@@ -27,13 +27,13 @@ void task_rewritten(struct sched *s, const struct task *t)
 
 void instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t version)
 {
-    for (const struct sched_feature *const *m = sched_features; *m; m++)
+    for (const struct sched_feature *const *m = s->features; *m; m++)
         if ((*m)->on_instances_created) (*m)->on_instances_created(s, config, n, version);
 }
 
 void job_changed(struct sched *s, const struct api_job_key *key)
 {
-    for (const struct sched_feature *const *m = sched_features; *m; m++)
+    for (const struct sched_feature *const *m = s->features; *m; m++)
         if ((*m)->on_job_changed) (*m)->on_job_changed(s, key);
 }
 
@@ -59,7 +59,7 @@ static void announce_task(struct sched *s, const struct task_changed *c)
 
 static void announce_host(struct sched *s, const struct host_changed *c)
 {
-    for (const struct sched_feature *const *m = sched_features; *m; m++)
+    for (const struct sched_feature *const *m = s->features; *m; m++)
         if ((*m)->on_host_changed) (*m)->on_host_changed(s, c);
 }
 

@@ -10,6 +10,7 @@
 #include "core/base/map.h"
 #include "core/base/rng.h"
 #include "core/base/timers.h"
+#include "core/sched/hooks.h"
 #include "core/sched/sched.h"
 #include "core/sched/step.h"
 #include "core/sched/task_fsm.h"
@@ -46,7 +47,7 @@ struct host_changed {
 struct command;
 
 /* A part of the scheduler that the engine does not need to know: placement, pruning, reconciliation, ...
- * core/features.c lists them all; they are called in its order. Any function may be NULL. */
+ * core/features.c and core/platform/features.c list them; they are called in that order. Any function may be NULL. */
 struct sched_feature {
     /* Tasks in these states are announced to the feature when this process begins to lead, with from = -1, the oldest
      * first, as if they had just changed. Most tasks run, and nobody acts on that: a new leader must answer before it
@@ -73,6 +74,20 @@ struct sched_feature {
     bool (*accepts_config)(struct command *c, const struct api_task_config *task);
     /* All changes of the step have been announced: the last chance to add effects. Must not change tasks. */
     void (*on_step_end)(struct sched *s);
+
+    /* The scheduler's questions. core/sched/hooks.h explains each. */
+    bool (*on_deployment)(struct command *c, enum deploy_phase phase, const struct deployed_job *job);
+    bool (*accepts_environment)(struct command *c, struct str role, struct str environment);
+    bool (*delays_stop)(const struct sched *s, const struct task *t);
+    struct task_reach (*reach)(const struct sched *s, const struct task *t);
+    /* With REQUESTS_REJECTED it sets *ret_why, unless that and `a` are NULL. */
+    enum request_verdict (*judge_requests)(const struct sched *s, const struct task *t, struct arena *a,
+                                           struct str *ret_why);
+    struct str (*job_fact)(struct sched *s, const struct api_job_key *key, enum job_fact fact, struct arena *a);
+    struct str_list (*urls)(const struct sched *s, const struct api_task_config *task, struct arena *a);
+    struct str_list (*kept_secrets)(const struct sched *s, const struct api_job_key *key, struct arena *a);
+    struct str (*withholds_secret)(const struct sched *s, const struct api_task_config *task, struct str name,
+                                   struct arena *a);
 };
 /* `member` is the feature's pointer in struct sched. */
 #define FEATURE_STATE(member)                                                                                          \
@@ -81,6 +96,20 @@ struct sched_feature {
     }
 
 extern const struct sched_feature *const sched_features[]; /* ends with NULL */
+
+/* What is built on top of the scheduler. core/platform defines it; a program without the platform defines it empty. */
+extern const struct sched_extension {
+    const struct added_feature {
+        const struct sched_feature *feature;
+        const struct sched_feature *after; /* one of sched_features. The rows are in its order. */
+    } * features;
+    uint32_t n_features;
+    /* Indexed by enum api_method; may be NULL. A row with only `run` replaces the handler of the scheduler's row. */
+    const struct method *methods;
+} sched_extension;
+
+enum { MAX_FEATURES = 80 };
+
 extern const struct sched_feature task_timers_feature, history_feature, task_stats_feature, brake_feature,
     downloads_feature;
 
@@ -166,6 +195,8 @@ struct sched {
         const struct sched_feature *listeners[64]; /* those with on_task_changed, and then NULL */
     } changes;
     struct timers timers[TIMER_NEEDS];
+    const struct sched_feature *features[MAX_FEATURES + 1]; /* with those of the extension, and then NULL */
+    const struct sched_feature *hooked[MAX_FEATURES + 1];   /* those for which feature_has_hooks(), and then NULL */
 
     /* The state of each feature; only the feature knows what is inside. */
     struct task_timer *task_timers; /* those that are set */
@@ -245,6 +276,9 @@ void job_changed(struct sched *s, const struct api_job_key *key);
 void host_save(struct sched *s, struct api_host_attributes *h);
 /* Announces all changes to all features until there are no more. */
 void changes_announce(struct sched *s);
+
+/* hooks.c: whether the feature answers any of the scheduler's questions. A new hook must be added there. */
+bool feature_has_hooks(const struct sched_feature *f);
 
 /* counters.c */
 void sched_counters_init(struct sched *s);

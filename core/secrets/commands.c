@@ -2,7 +2,6 @@
 
 #include "core/base/limits.h"
 #include "core/placement/queue/secrets.h"
-#include "core/platform/apps/release/release.h"
 #include "core/sched/plan.h"
 #include "core/secrets/deleted.h"
 #include "core/secrets/users.h"
@@ -352,7 +351,7 @@ static bool copy_ok(struct command *c, const struct api_copy_secrets_args *args)
     if (!command_ready(c) || !keys_ok(c) || !environment_ok(c, args->environment)) return false;
 
     /* Wait for a destruction, which may delete the secrets that the copy would keep. */
-    if (!environment_is_settled(c, args->role, args->environment)) return false;
+    if (!features_accept_environment(c, args->role, args->environment)) return false;
 
     struct stored_secrets all = of_environment(store_secrets(c->s->store, args->role), args->source, c->a);
     if (!all.n)

@@ -2,7 +2,6 @@
 
 #include "core/launch/plan.h"
 #include "core/record/facts.h"
-#include "core/platform/network/routes/passwords.h"
 #include "core/thrift/job_key.h"
 
 /* The unit of work is a look at one task. */
@@ -158,9 +157,11 @@ static bool visit_record(const struct sched *s, struct secret_search *x)
         add_config(x, record_job(s, r).task_config);
 
     /* A password outlasts the version that has named it. */
-    const struct api_job_access *access = r->goal == API_JOB_GOAL_ENDED ? NULL : job_access(s->store, r->key);
-    for (uint32_t i = 0; access && i < access->n_passwords; i++)
-        add_use(x, r->key, access->passwords[i].secret, USE_AS_PASSWORD);
+    if (r->goal == API_JOB_GOAL_ENDED) return true;
+    struct arena scratch = { 0 };
+    struct str_list kept = features_kept_secrets(s, r->key, &scratch);
+    for (uint32_t i = 0; i < kept.n; i++) add_use(x, r->key, kept.v[i], USE_AS_PASSWORD);
+    arena_release(&scratch);
     return true;
 }
 

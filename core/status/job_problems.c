@@ -17,7 +17,6 @@
 #include "core/tasks/status_message.h"
 #include "core/tasks/unconfirmed.h"
 #include "core/thrift/task_messages.h"
-#include "core/platform/network/traffic/traffic.h"
 #include "core/update/engine.h"
 #include "core/volumes/copies.h"
 #include "core/volumes/volume_use.h"
@@ -190,21 +189,18 @@ static struct finding find_unavailable(const struct inquiry *q)
                              q->s->wall_ms - starting_ms(q->s, t) };
 }
 
+enum { FAILING_REQUESTS_REVIEW_MS = 10 * 1000 };
+
 static struct finding find_failing_requests(const struct inquiry *q)
 {
     /* A job that was stopped, or scaled to 0, responds with 503 on purpose. */
     if (!job_present(q->j)) return NO_PROBLEM;
 
-    bool is_listed = problem_of(q->s, PROBLEM_JOB_FAILING_REQUESTS, q->j->text) != NULL;
-    struct tally latest = traffic_failing(q->s, q->j->text, is_listed);
-    if (!latest.errors) return NO_PROBLEM;
+    struct str reason = features_job_fact(q->s, &q->j->key, FACT_FAILING_REQUESTS, q->a);
+    if (!reason.p) return NO_PROBLEM;
 
-    verdict_expire_within(q->v, TRAFFIC_STEP_MS);
-    return (struct finding){ arena_strf(q->a,
-                                        "%lld of the last %lld requests (%.0f%%) got a status of 5xx, or no whole "
-                                        "response.",
-                                        (long long)latest.errors, (long long)latest.requests, 100 * tally_rate(latest)),
-                             q->s->wall_ms };
+    verdict_expire_within(q->v, FAILING_REQUESTS_REVIEW_MS);
+    return (struct finding){ reason, q->s->wall_ms };
 }
 
 static struct finding find_pending(const struct inquiry *q)

@@ -8,7 +8,6 @@ enum { JOB_COST = 20 }; /* in tasks */
 struct reporting {
     struct batched_read read; /* first member */
     const struct api_get_job_reports_args *args;
-    refused_call_fn *refused_call;
     struct api_job_reports *result;
 };
 
@@ -32,7 +31,7 @@ static struct api_job_report report_job(struct sched *s, const struct reporting 
     const struct job *j = store_job(s->store, key);
     if (!j || j->n_tasks > LIMIT_READ_ROWS) return out;
 
-    out.status = job_status_in_one_step(s, key, k->refused_call(s, key, a), a);
+    out.status = job_status_in_one_step(s, key, a);
     enum api_reported_tasks which = k->args->tasks;
     if (which == API_REPORTED_TASKS_NONE) return out;
 
@@ -69,7 +68,7 @@ static void finish_reports(struct command *c, struct batched_read *read)
 
 static const struct batched_read_kind reporting_kind = { report_next_jobs, finish_reports };
 
-void job_reports_respond(struct command *c, refused_call_fn *refused_call)
+void cmd_get_job_reports(struct command *c)
 {
     const struct api_get_job_reports_args *args = c->args;
     for (uint32_t i = 0; i < args->n_jobs; i++)
@@ -79,7 +78,6 @@ void job_reports_respond(struct command *c, refused_call_fn *refused_call)
     struct reporting *k = xcalloc(1, sizeof(*k));
     struct arena *a = &k->read.arena;
     k->args = thrift_clone(&api_get_job_reports_args_desc, args, a);
-    k->refused_call = refused_call;
     k->result = ARENA_NEW(a, struct api_job_reports);
     THRIFT_SET(k->result, reports, ARENA_ARRAY(a, struct api_job_report, args->n_jobs));
     batched_read_start(c, &k->read, &reporting_kind);

@@ -445,7 +445,7 @@ static void complete_inquiry(struct sched *s, struct inquiry *q)
 }
 
 /* `q` has only its arena and its arguments, which are in storage form. */
-static void begin_inquiry(struct sched *s, struct inquiry *q, struct str refused_call)
+static void begin_inquiry(struct sched *s, struct inquiry *q)
 {
     q->s = s;
     q->ancestor_budget = q->quiet_budget = LIMIT_STATUS_LOOKS;
@@ -454,7 +454,7 @@ static void begin_inquiry(struct sched *s, struct inquiry *q, struct str refused
     struct api_job_status_result *r = q->result = ARENA_NEW(q->a, struct api_job_status_result);
     r->has_available = r->has_active = r->has_failing = r->has_steady_ms = true;
     r->has_awaits_promotion = r->has_next_runs_ms = true;
-    r->refused_call = refused_call;
+    r->refused_call = features_job_fact(s, q->args->job, FACT_REFUSED_CALL, q->a);
     const struct job *j = store_job(s->store, q->args->job);
     if (!j) return;
 
@@ -475,7 +475,7 @@ static void finish_inquiry(struct command *c, struct batched_read *read)
 
 static const struct batched_read_kind inquiry_kind = { count_next_batch, finish_inquiry };
 
-void job_status_respond(struct command *c, refused_call_fn *refused_call)
+void cmd_get_job_status(struct command *c)
 {
     const struct api_get_job_status_args *sent = c->args;
     if (!job_is_known(c, sent->job)) return;
@@ -485,18 +485,17 @@ void job_status_respond(struct command *c, refused_call_fn *refused_call)
     struct api_get_job_status_args *args = thrift_clone(&api_get_job_status_args_desc, sent, q->a);
     thrift_normalize(&api_get_job_status_args_desc, args, q->a);
     q->args = args;
-    begin_inquiry(c->s, q, refused_call(c->s, args->job, q->a));
+    begin_inquiry(c->s, q);
 
     const struct job *j = store_job(c->s->store, args->job);
     if (j && j->n_tasks - j->n_terminal > LIMIT_STEP_PINS) q->read.image = image_open(c->s->store, IMAGE_TASKS);
     batched_read_start(c, &q->read, &inquiry_kind);
 }
 
-struct api_job_status_result *job_status_in_one_step(struct sched *s, struct api_job_key *key, struct str refused_call,
-                                                     struct arena *a)
+struct api_job_status_result *job_status_in_one_step(struct sched *s, struct api_job_key *key, struct arena *a)
 {
     struct inquiry q = { .args = &(struct api_get_job_status_args){ .job = key }, .a = a };
-    begin_inquiry(s, &q, refused_call);
+    begin_inquiry(s, &q);
     (void)count_next_batch(s, &q.read);
     complete_inquiry(s, &q);
     return q.result;

@@ -7,14 +7,10 @@
 #include "core/sched/command.h"
 #include "core/store/image.h"
 
-/* Returns the field refusedCall of a job's status, which a later feature knows. It may be unset. */
-typedef struct str refused_call_fn(struct sched *s, const struct api_job_key *key, struct arena *a);
-/* getJobStatus and getJobReports. */
-void job_status_respond(struct command *c, refused_call_fn *refused_call);
-void job_reports_respond(struct command *c, refused_call_fn *refused_call);
+void cmd_get_job_status(struct command *c);
+void cmd_get_job_reports(struct command *c);
 /* The result of getJobStatus for a job with few tasks. It is valid until the end of the step. */
-struct api_job_status_result *job_status_in_one_step(struct sched *s, struct api_job_key *key, struct str refused_call,
-                                                     struct arena *a);
+struct api_job_status_result *job_status_in_one_step(struct sched *s, struct api_job_key *key, struct arena *a);
 void cmd_get_task_history(struct command *c);
 void cmd_get_cluster_status(struct command *c);
 /* What getJobStatus would tell a client that waits, without the list of instances. It visits the job's active tasks. */
@@ -119,11 +115,6 @@ int64_t task_quiet_ms(const struct sched *s, const struct task *t, int64_t *budg
  * task_quiet_ms() of its instances. */
 struct str job_overdue(const struct sched *s, const struct job *j, const struct api_job_wait *wait,
                        const struct api_job_status_result *status, int64_t quiet_ms, struct arena *a);
-
-/* ---- traffic_calls.c ---- */
-
-void cmd_report_traffic(struct command *c);
-void cmd_get_job_traffic(struct command *c);
 
 /* ---- notices.c ---- */
 

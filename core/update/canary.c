@@ -6,7 +6,6 @@
 #include "core/tasks/stop_cause.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_options.h"
-#include "core/platform/network/traffic/traffic.h"
 #include "core/update/in_place.h"
 
 enum { SHOWN_MESSAGE_BYTES = 200 };
@@ -62,9 +61,9 @@ struct str canary_report(const struct sched *s, const struct api_job_update_deta
     const struct job *j = store_job(s->store, d->update->summary->key->job);
     int64_t budget = LIMIT_STATUS_LOOKS;
     for (const struct task *t = store_job_previous(j, NULL); t && budget-- > 0; t = store_job_previous(j, t)) {
-        if (error_rate_rejects(s, t))
+        if (features_judge_requests(s, t) == REQUESTS_REJECTED)
             return arena_strf(a, "Canary instance %d is running, but %s. Roll the update back.", t->instance_id,
-                              error_rate_explain(s, t, a).p);
+                              features_explain_requests(s, t, a).p);
 
         const struct task *ancestor = t->ancestor_id.p ? store_task(s->store, t->ancestor_id) : NULL;
         bool crashed = ancestor && task_stop_cause(ancestor) == STOP_OWN_FAILURE;

@@ -9,11 +9,9 @@
 #include "core/sched/long_command.h"
 #include "core/sched/read.h"
 #include "core/thrift/job_options.h"
-#include "core/platform/network/traffic/traffic.h"
 #include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
-#include "core/platform/network/routes/passwords.h"
 
 /* ---------------- getJobUpdateDiff ---------------- */
 
@@ -218,20 +216,28 @@ struct api_job_update_summary *update_start(struct command *c, struct update_req
     return update.summary;
 }
 
+static struct deployed_job as_deployed(const struct update_request *r, const struct api_job_update_key *started)
+{
+    return (struct deployed_job){
+        .task = r->api->task_config, .claim = ROUTES_ASK, .update_request = r->api, .update = started
+    };
+}
+
 void cmd_start_job_update(struct command *c)
 {
     const struct api_start_job_update_args *args = c->args;
     struct update_request r;
     if (update_request_init(&r, c, args->request) && update_settings_ok(c, &r) &&
         surge_request_ok(c, r.api->task_config, r.api->metadata, r.api->n_metadata) &&
-        error_rate_request_ok(c, r.api) &&
+        features_admit_deployment(c, DEPLOY_CHECK_UPDATE, as_deployed(&r, NULL)) &&
         update_request_accept(&r, c, "Cron jobs may only be created/updated by calling scheduleCronJob.") &&
-        job_is_settled(c, r.api->task_config->job) && routes_admit(c, r.api->task_config, ROUTES_ASK) &&
-        passwords_admit_job(c, r.api->task_config)) {
+        job_is_settled(c, r.api->task_config->job) &&
+        features_admit_deployment(c, DEPLOY_ADMIT, as_deployed(&r, NULL)) &&
+        features_admit_deployment(c, DEPLOY_ADMIT_FILE, as_deployed(&r, NULL))) {
         bool needs_no_update = changes_only_version(c->s, &r);
         keep_surge(c, r.api);
         struct api_job_update_summary *started = update_start(c, r, args->message);
-        passwords_begin_job(c, r.api->task_config, started ? started->key : NULL);
+        features_note_deployment(c, DEPLOY_BEGIN_FILE, as_deployed(&r, started ? started->key : NULL));
         if (started) show_started(c, started);
         if (needs_no_update && c->response->response_code == API_RESPONSE_CODE_OK)
             command_note(c, "No running instance has to change, so the version applies without an update.");

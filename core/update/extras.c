@@ -5,7 +5,6 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/stop_cause.h"
 #include "core/tasks/tasks.h"
-#include "core/platform/network/traffic/traffic.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
 
@@ -41,7 +40,7 @@ struct surge_terms extras_terms(const struct instance *i)
 /* Whether the users are better served without the extra: it fails their requests, and another version can take them. */
 static bool does_harm(struct sched *s, const struct task *extra)
 {
-    if (!error_rate_rejects(s, extra)) return false;
+    if (features_judge_requests(s, extra) != REQUESTS_REJECTED) return false;
     for (const struct task *t = NULL; (t = store_job_previous(store_job_of(extra), t)); s->step.sla_looks++)
         if (t->config != extra->config && task_is_available(s, t)) return true;
     return false;

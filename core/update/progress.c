@@ -8,7 +8,6 @@
 #include "core/tasks/launch_failures.h"
 #include "core/thrift/job_options.h"
 #include "core/tasks/pulling.h"
-#include "core/platform/network/traffic/traffic.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
 #include "core/volumes/copies.h"
@@ -197,7 +196,8 @@ static const char *how_it_failed(const struct sched *s, const struct updater *u,
 {
     const struct task *t = store_job_instance(updater_job(s, u), id);
     if (t && task_stays_unhealthy(s, t)) return "keeps failing its health check";
-    if (t && error_rate_rejects(s, t)) return arena_textf(a, "is running, but %s", error_rate_explain(s, t, a).p);
+    if (t && features_judge_requests(s, t) == REQUESTS_REJECTED)
+        return arena_textf(a, "is running, but %s", features_explain_requests(s, t, a).p);
 
     const struct task *failed = t ? instance_last_failure(s->store, t) : NULL;
     if (failed && launch_failed_to_fetch(failed)) return "could not download its files";

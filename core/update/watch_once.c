@@ -4,7 +4,6 @@
 #include "core/replace/surge.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/task_routes.h"
-#include "core/platform/network/traffic/traffic.h"
 #include "core/update/updater_impl.h"
 
 enum { SHORT_WATCH_MS = 5000 };
@@ -14,7 +13,8 @@ static bool extra_has_passed(struct sched *s, const struct updater *u, const str
     struct task_list extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n; i++) {
         const struct task *t = extras.v[i];
-        if (t->config != u->version || !task_is_available(s, t) || error_rate_doubts(s, t)) continue;
+        if (t->config != u->version || !task_is_available(s, t) || features_judge_requests(s, t) == REQUESTS_DOUBTED)
+            continue;
         if (task_age_ms(s, t) >= u->watch_ms) return true;
     }
     return false;

@@ -19,7 +19,7 @@ enum { USAGE_INTERVALS = USAGE_DAYS * USAGE_INTERVALS_PER_DAY };
 /* CPU time comes in ticks, so a shorter time counts as this one. */
 #define USAGE_SHORTEST_SECS 1.0
 
-/* UsageRow in api.thrift explains the figures. In a zeroed row nothing is known. */
+/* UsageRow in scheduler.thrift explains the figures. In a zeroed row nothing is known. */
 struct usage_row {
     double cpu_secs, measured_secs; /* the mean is their quotient */
     double peak_cpus;

@@ -175,7 +175,7 @@ def pages():
 
 
 def methods(service):
-    text = source("core/thrift/idl/api.thrift")
+    text = source("build/gen/api.thrift")
     body = re.search(rf"^service {service}\b.*?^}}", text, re.M | re.S)[0]
     for comment, name, arguments in re.findall(r"/\*\*((?:[^*]|\*(?!/))*)\*/\s+Response (\w+)\(([^)]*)\)", body):
         about = " ".join(comment.replace("\n   *", " ").split())
@@ -184,9 +184,10 @@ def methods(service):
 
 def special_methods() -> str:
     """The reads for which method_may_be_stale() is false, and the urgent calls."""
-    names = {name.upper(): name for name in re.findall(r"Response (\w+)\(", source("core/thrift/idl/api.thrift"))}
+    names = {name.upper(): name for name in re.findall(r"Response (\w+)\(", source("build/gen/api.thrift"))}
     need_leader, urgent = [], []
-    for kind, constant, traits in re.findall(r"^    (READS|WRITES|REMOVES)\((\w+)([^)]*)\)", source("core/methods.c"), re.M):
+    rows = source("core/methods.c") + source("core/platform/methods.c")
+    for kind, constant, traits in re.findall(r"^    (READS|WRITES|REMOVES)\((\w+)([^)]*)\)", rows, re.M):
         name = code(names[constant.replace("_", "")])
         if kind == "READS" and (".needs_leader" in traits or ".run" not in traits):
             need_leader.append(name)
@@ -198,7 +199,7 @@ def special_methods() -> str:
 
 
 def endpoints():
-    text = NOTE.format("admin/api/http/endpoints.c, core/methods.c and core/thrift/idl/api.thrift") + ENDPOINTS + pages() + METHODS
+    text = NOTE.format("admin/api/http/endpoints.c, the tables of methods and core/thrift/idl") + ENDPOINTS + pages() + METHODS
     for service, title, permission in SERVICES:
         text += f"### {title}\n\n{permission}\n\n" + table(["method", "arguments", "meaning"], methods(service))
     return text + special_methods()

@@ -1,4 +1,4 @@
-"""Releases through the command line and the RPC. test/unit/core/release.c has the rules."""
+"""Releases through the command line and the RPC. test/unit/platform/release.c has the rules."""
 import json
 import os
 import subprocess

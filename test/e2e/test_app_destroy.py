@@ -1,4 +1,4 @@
-"""`aurora app destroy`, `secret copy` and deleting shared directories. test/unit/core/release.c has the races."""
+"""`aurora app destroy`, `secret copy` and deleting shared directories. test/unit/platform/release.c has the races."""
 import base64
 import json
 import os

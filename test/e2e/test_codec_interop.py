@@ -27,8 +27,8 @@ def generate():
     """The modules that Thrift's Python generator makes from the IDL, and the names of its unions."""
     out = os.path.join(BUILD, "gen-py")
     os.makedirs(out, exist_ok=True)
-    subprocess.run(["thrift", "-r", "--gen", "py", "-out", out, "core/thrift/idl/storage.thrift"], check=True)
-    subprocess.run(["thrift", "-r", "--gen", "xml:merge", "-out", out, "core/thrift/idl/storage.thrift"], check=True)
+    subprocess.run(["thrift", "-I", "build/gen", "-r", "--gen", "py", "-out", out, "core/thrift/idl/storage.thrift"], check=True)
+    subprocess.run(["thrift", "-I", "build/gen", "-r", "--gen", "xml:merge", "-out", out, "core/thrift/idl/storage.thrift"], check=True)
     sys.path.insert(0, out)
     unions = {e.get("name") for e in ET.parse(os.path.join(out, "storage.xml")).iter() if e.tag.endswith("}union")}
     return unions

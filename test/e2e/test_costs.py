@@ -115,7 +115,7 @@ class CostsTest(unittest.TestCase):
                 response, _ = cluster.measure_call(method)
                 if method.endswith("Replica"):  # a single scheduler rejects these, but checks their limits first
                     self.assertIn("has no group of replicas", str(response))
-                # See test/unit/core/offsite.c.
+                # See test/unit/platform/offsite.c.
                 elif method in ("backupVolume", "listVolumeBackups", "deleteVolumeBackups", "restoreVolume"):
                     self.assertIn("has no -offsite_file", str(response))
                 elif method == "restoreSecret":

@@ -1,6 +1,6 @@
 """What a token of one environment cannot take from another, and what `job plan` and `check` say about it.
 
-The rules for routes are tested in test/unit/core/routes.c."""
+The rules for routes are tested in test/unit/platform/routes.c."""
 import json
 import shlex
 import unittest

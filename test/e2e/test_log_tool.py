@@ -36,7 +36,7 @@ def description(name, instances):
 def storage_types():
     """The modules that Thrift's generator makes from the IDL of the log."""
     out = tempfile.mkdtemp(prefix="aurora-idl-")
-    subprocess.run(["thrift", "-r", "--gen", "py", "-out", out, "core/thrift/idl/storage.thrift"], check=True)
+    subprocess.run(["thrift", "-I", "build/gen", "-r", "--gen", "py", "-out", out, "core/thrift/idl/storage.thrift"], check=True)
     sys.path.insert(0, out)
     modules = [importlib.import_module(f"gen.apache.aurora.{m}.ttypes") for m in ("api", "storage")]
     for value in (v for m in modules for v in vars(m).values()):

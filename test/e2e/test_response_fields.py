@@ -13,7 +13,7 @@ PLACEHOLDER = "the details need the permission to read the data"
 
 def read_structs():
     """For each field of each struct, the struct that it contains, or None."""
-    idl = re.sub(r"(?s)/\*.*?\*/|//[^\n]*", "", (ROOT / "core/thrift/idl/api.thrift").read_text())
+    idl = re.sub(r"(?s)/\*.*?\*/|//[^\n]*", "", (ROOT / "build/gen/api.thrift").read_text())
     bodies = dict(re.findall(r"(?s)(?:struct|union) (\w+) \{(.*?)\}", idl))
     return {name: {field: next((word for word in re.findall(r"\w+", kind) if word in bodies), None)
                    for kind, field in re.findall(r"\d+: +(?:optional |required )?(\w+(?:<.*>)?) +(\w+)", body)}

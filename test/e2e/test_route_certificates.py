@@ -1,4 +1,4 @@
-"""Certificates of routes, with real edges, lego and Pebble. core_certificates has the schedule on virtual time."""
+"""Certificates of routes, with real edges, lego and Pebble. platform_certificates has the schedule on virtual time."""
 import base64
 import contextlib
 import http.client

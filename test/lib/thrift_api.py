@@ -39,7 +39,8 @@ def self_form(value):
 def generate(with_storage=False):
     """The modules (ttypes, AuroraAdmin), or with the types of storage, too: (ttypes, AuroraAdmin, ttypes)."""
     out = tempfile.mkdtemp(prefix="aurora-idl-")
-    subprocess.run(["thrift", "-r", "--gen", "py", "-out", out, os.path.join(ROOT, "core/thrift/idl/storage.thrift")], check=True)
+    subprocess.run(["thrift", "-I", os.path.join(ROOT, "build/gen"), "-r", "--gen", "py", "-out", out,
+                    os.path.join(ROOT, "core/thrift/idl/storage.thrift")], check=True)
     sys.path.insert(0, out)
     modules = [importlib.import_module("gen.apache.aurora." + name)
                for name in ("api.ttypes", "api.AuroraAdmin", "storage.ttypes")]

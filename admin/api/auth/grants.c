@@ -48,7 +48,7 @@ static const char *domain_of(const struct method *m)
 /* Whether it is the permission of a method with this grant. */
 static bool is_granted(const struct permission *p, enum method_grant grant)
 {
-    for (const struct method *m = method_table; m < method_table + API_METHODS; m++)
+    for (const struct method *m = method_next(NULL); m; m = method_next(m))
         if (m->grant == grant && is_action(p, domain_of(m), m->idl->name)) return true;
     return false;
 }
@@ -174,7 +174,7 @@ static struct api_job_key scope_of_pattern(struct str pattern)
 
 static void add_methods(struct permissions *all, enum method_grant grant, struct api_job_key scope)
 {
-    for (const struct method *m = method_table; m < method_table + API_METHODS; m++)
+    for (const struct method *m = method_next(NULL); m; m = method_next(m))
         if (m->grant == grant) all->v[all->n++] = permission_for(domain_of(m), m->idl->name, scope);
 }
 
@@ -250,7 +250,7 @@ static bool includes_any_action(const struct permission *p)
     /* The pages are in a higher layer, so any name passes. */
     if (is_word(p->parts[PART_DOMAIN], "http")) return true;
 
-    for (const struct method *m = method_table; m < method_table + API_METHODS; m++)
+    for (const struct method *m = method_next(NULL); m; m = method_next(m))
         if (domain_of(m) && includes_action(p, domain_of(m), m->idl->name)) return true;
     return includes_action(p, PERMISSION_JOBS, "readJob") || includes_action(p, "task", "exec");
 }

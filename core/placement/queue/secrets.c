@@ -2,7 +2,6 @@
 
 #include "core/launch/variables.h"
 #include "core/placement/placement_impl.h"
-#include "core/platform/network/routes/routes.h"
 #include "core/store/secret_records.h"
 
 #include <assert.h>
@@ -78,16 +77,13 @@ void secrets_release(struct sched *s)
     sched_timer_cancel(s, &reads->timeout);
 }
 
-/* Unset if the task may have all its secrets. With the key of a wildcard, a preview could pass for production. */
+/* Unset if the task may have all its secrets. */
 static struct str why_withheld(struct sched *s, const struct api_task_config *task, struct secret_list secrets)
 {
     struct arena *a = &s->step.scratch;
     for (const struct secret *secret = secrets.v; secret < secrets.v + secrets.n; secret++) {
-        struct str host = host_of_key_secret(s, task, secret->name, a);
-        if (host.p)
-            return arena_strf(
-                a, "Secret %s is the certificate of %.*s, whose key only edges get (give the job a secret of its own)",
-                secret_path_in_job(task->job, secret, a), STR_ARG(host));
+        struct str why = features_withhold_secret(s, task, secret->name, a);
+        if (why.p) return arena_strf(a, "Secret %s %s", secret_path_in_job(task->job, secret, a), why.p);
     }
     return (struct str){ 0 };
 }

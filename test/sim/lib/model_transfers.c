@@ -9,12 +9,19 @@
 
 enum { REQUEST_MS = 1000, MB_PER_REQUEST = 10, SUM = 1234 };
 
+/* Asks only the scheduler, because most simulations are linked without the platform. */
+static const struct api_volume_transfer *stored_transfer(struct model *m, struct str id)
+{
+    const struct operation *op = operation_find(m->rig.s, id);
+    return op ? op->record.transfer : NULL;
+}
+
 struct model_transfer *model_transfer(struct model *m, struct str id)
 {
     for (struct model_transfer *t = m->transfers; t < m->transfers + m->n_transfers; t++)
         if (str_eq(t->id, id)) return t;
 
-    const struct api_volume_transfer *api = transfer_find(m->rig.s, id);
+    const struct api_volume_transfer *api = stored_transfer(m, id);
     assert(api && m->n_transfers < MODEL_TRANSFERS);
     struct model_transfer *t = &m->transfers[m->n_transfers++];
     *t = (struct model_transfer){
@@ -137,7 +144,7 @@ void model_run_transfers(struct model *m)
             continue;
         }
 
-        const struct api_volume_transfer *api = transfer_find(m->rig.s, t->id);
+        const struct api_volume_transfer *api = stored_transfer(m, t->id);
         if (api && !transfer_has_ended(api)) {
             if (is_due) copy(m, t, api);
             continue;

@@ -44,14 +44,14 @@ static struct order {
 static void make_request(struct sched *s, struct sched_timer *t)
 {
     (void)t;
-    order.result = replacement_start(s, &order.replacement);
+    order.result = replacement_start(s, &order.request);
     heard.stage = order.result->stage;
 }
 
 static struct replacement *request_for(struct rig *r, const char *task, enum gate_cause cause)
 {
     static const struct replacement_hooks hooks = { review, on_stop, on_news };
-    order.replacement =
+    order.request =
         (struct replacement_request){ .cause = cause,
                                       .task = rig_task(r, task),
                                       .message = STR("For a test."),

@@ -1,6 +1,6 @@
 /* The end of TBinary messages that arrive in pieces. */
 #include "core/thrift/tscan.h"
-#include "core/methods.h"
+#include "api.gen.h"
 #include "test/lib/random_value.h"
 
 #include <setjmp.h>
@@ -28,14 +28,14 @@ static size_t end_of(const struct buf *b, struct rng *r)
     return 0;
 }
 
-static void add_call(struct buf *b, bool strict, const struct method *m, const void *args)
+static void add_call(struct buf *b, bool strict, const struct tmethod *m, const void *args)
 {
     static const char name[] = "\0\0\0\4name", number[] = "\0\0\0\1";
     if (strict) buf_add(b, "\x80\1\0\1", 4);
     buf_add(b, name, 8);
     if (!strict) buf_addc(b, 1);
     buf_add(b, number, 4);
-    assert_int_equal(tbinary_write(b, m->idl->args, args), 0);
+    assert_int_equal(tbinary_write(b, m->args, args), 0);
 }
 
 static void ends_of_random_calls(void **state)
@@ -45,8 +45,8 @@ static void ends_of_random_calls(void **state)
     for (int i = 0; i < RUNS; i++) {
         struct arena a = { 0 };
         struct buf b = { 0 };
-        const struct method *m = &method_table[i % API_METHODS];
-        add_call(&b, i & 1, m, random_value(&r, m->idl->args, &a));
+        const struct tmethod *m = &api_methods[i % API_METHODS];
+        add_call(&b, i & 1, m, random_value(&r, m->args, &a));
         size_t n = b.len;
         buf_adds(&b, "\x80\1\0\1 the next message");
         assert_int_equal(end_of(&b, &r), n);

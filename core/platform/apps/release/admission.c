@@ -2,7 +2,7 @@
 #include "core/platform/apps/release/release_impl.h"
 
 #include "core/base/hash.h"
-#include "core/deploy/openings.h"
+#include "core/platform/apps/release/passwords.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/kept_paths.h"
 #include "core/jobspec/jobspec.h"
@@ -424,7 +424,7 @@ static void decide(struct command *c, struct batched_read *read)
 
     for (uint32_t i = 0; i < m->n_rejections; i++) REJECT(c, "%s", m->rejections[i].p);
     if (m->n_rejections || !leaves_no_data_behind(c, app, m->request)) return;
-    enum password_verdict passwords = openings_admit_release(c, m->request, m->deploys_whole_role);
+    enum password_verdict passwords = release_admit_passwords(c, m->request, m->deploys_whole_role);
     if (passwords == PASSWORDS_REJECTED) return;
     if (passwords == PASSWORDS_CHANGE) m->has_changes = true;
     for (uint32_t i = 0; i < m->n_warnings; i++) command_warn(c, m->warnings[i]);

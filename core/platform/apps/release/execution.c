@@ -2,7 +2,7 @@
 #include "core/platform/apps/release/release_impl.h"
 
 #include "core/base/logline.h"
-#include "core/deploy/openings.h"
+#include "core/platform/apps/release/passwords.h"
 #include "core/replace/replace.h"
 #include "core/jobs/checks.h"
 #include "core/placement/volumes/transfer_tasks.h"
@@ -229,7 +229,7 @@ static void conclude(struct sched *s, struct execution *x)
     if (r->failure && has_left_changes(s, r)) app->is_mixed = !release_is_deployed(r);
 
     mark_versions(s, r);
-    openings_follow_release(s, r);
+    release_follow_passwords(s, r);
     x->is_changed = false;
     release_save(s, x->stored);
     application_save(s, app);
@@ -449,7 +449,7 @@ static bool begin_passwords(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
     if (execution_is_turned_back(x) || execution_has_begun(x)) return true;
-    return openings_begin_release(s, x->stored, execution_request(s, x)) ||
+    return release_begin_passwords(s, x->stored, execution_request(s, x)) ||
            operation_wait(op, "The new leader is still reading the routes.");
 }
 
@@ -546,7 +546,7 @@ static void report(struct sched *s, struct operation *op)
     struct execution *x = execution_of(op);
     publish_migration(x);
     if (x->release) services_note_state(s, x);
-    if (x->release && x->is_changed) openings_follow_release(s, x->release);
+    if (x->release && x->is_changed) release_follow_passwords(s, x->release);
     execution_report_wait(s, x);
     if (x->is_changed) release_save(s, x->stored);
     x->is_changed = false;
@@ -752,4 +752,5 @@ const struct sched_feature release_feature = {
     .on_event = on_event,
     .on_job_changed = on_job_changed,
     .on_step_end = return_turn,
+    .accepts_environment = environment_is_settled,
 };

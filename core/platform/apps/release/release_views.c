@@ -72,7 +72,7 @@ struct str *request_addresses(const struct sched *s, const struct api_release_re
     struct str *all = ARENA_ARRAY(a, struct str, MAX_ADDRESSES);
     uint32_t n = 0;
     for (uint32_t i = 0; request && i < request->n_jobs && n < MAX_ADDRESSES; i++) {
-        struct url_list urls = routes_urls(s, request->jobs[i].description->task_config, a);
+        struct str_list urls = routes_urls(s, request->jobs[i].description->task_config, a);
         for (uint32_t k = 0; k < urls.n && n < MAX_ADDRESSES; k++) all[n++] = urls.v[k];
     }
     *ret_n = n;

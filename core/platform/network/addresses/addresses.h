@@ -30,8 +30,8 @@ bool job_keeps_lost_instances(const struct sched *s, const struct job *j);
 
 /* The rule that the value of -allowed_host_ports breaks, or NULL. */
 const char *host_ports_flag_problem(struct str list);
-/* For JobStatusResult.refusedCall; unset if there is none. The key may be NULL. */
-struct str wall_last_refusal(struct sched *s, const struct api_job_key *key, struct arena *a);
+/* The hook job_fact, for FACT_REFUSED_CALL; unset if there is none. The key may be NULL. */
+struct str wall_last_refusal(struct sched *s, const struct api_job_key *key, enum job_fact fact, struct arena *a);
 
 void cmd_get_address_state(struct command *c);
 

@@ -434,4 +434,5 @@ const struct sched_feature addresses_feature = {
     .on_job_changed = on_job_changed,
     .accepts_config = wall_accepts_config,
     .on_step_end = on_step_end,
+    .job_fact = wall_last_refusal,
 };

@@ -117,9 +117,9 @@ void wall_note_refusals(struct sched *s, const struct api_address_request *reque
     }
 }
 
-struct str wall_last_refusal(struct sched *s, const struct api_job_key *key, struct arena *a)
+struct str wall_last_refusal(struct sched *s, const struct api_job_key *key, enum job_fact fact, struct arena *a)
 {
-    if (!s->config.closed_environments) return (struct str){ 0 };
+    if (fact != FACT_REFUSED_CALL || !s->config.closed_environments) return (struct str){ 0 };
     struct addressed_job *job = job_of_key(s, job_key_text(key, a));
     if (!job || !job->refused_caller.len || s->mono_ms - job->refused_ms > REFUSAL_SHOWN_MS) return (struct str){ 0 };
 

@@ -204,3 +204,13 @@ bool password_records_tidy_next(struct sched *s)
     buf_set(&all->last_tidied, key);
     return true;
 }
+
+struct str_list passwords_kept_secrets(const struct sched *s, const struct api_job_key *key, struct arena *a)
+{
+    const struct api_job_access *access = job_access(s->store, key);
+    if (!access) return (struct str_list){ 0 };
+
+    struct str_list names = { ARENA_ARRAY(a, struct str, access->n_passwords), access->n_passwords };
+    for (uint32_t i = 0; i < names.n; i++) names.v[i] = access->passwords[i].secret;
+    return names;
+}

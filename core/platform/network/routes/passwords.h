@@ -30,6 +30,8 @@ struct api_job_key password_secret_owner(const struct api_job_key *job, struct s
 struct str routes_describe_undecided(const struct sched *s, const struct routed_job *job, struct arena *a);
 /* NULL: the job has no record. */
 const struct api_job_access *job_access(const struct store *store, const struct api_job_key *key);
+/* The hook kept_secrets. */
+struct str_list passwords_kept_secrets(const struct sched *s, const struct api_job_key *key, struct arena *a);
 
 /* ---------------- deploying a file ---------------- */
 

@@ -68,12 +68,12 @@ static bool is_current(const struct sched *s, const struct edge_report *e)
     return e->has_applied && s->mono_ms - e->heard_ms <= CURRENT_MS;
 }
 
-bool edges_would_follow(const struct sched *s, const struct task *t)
+bool edges_would_miss_successor(const struct sched *s, const struct task *t)
 {
-    if (!needs_edge(s, t)) return true;
+    if (!needs_edge(s, t)) return false;
     for (const struct map_link *l = s->routes->edges.first; l; l = l->next)
-        if (is_current(s, (const struct edge_report *)l)) return true;
-    return false;
+        if (is_current(s, (const struct edge_report *)l)) return false;
+    return true;
 }
 
 struct task_reach reach_of_task(const struct sched *s, const struct task *t)
@@ -99,7 +99,7 @@ struct task_reach reach_of_task(const struct sched *s, const struct task *t)
     }
 
     if (!is_reached)
-        result.reach = edges_would_follow(s, t) ? REACH_NONE : REACH_NO_EDGE;
+        result.reach = edges_would_miss_successor(s, t) ? REACH_NO_EDGE : REACH_NONE;
     else if (result.edge.p)
         result.reach = REACH_SOME;
     return result;

@@ -29,8 +29,9 @@ static bool share_secret(const struct sched *s, const struct api_job_key *a, con
     return str_eq(a->role, b->role) && store_job_secret(s->store, a, name) == store_job_secret(s->store, b, name);
 }
 
-struct str host_of_key_secret(const struct sched *s, const struct api_task_config *task, struct str name,
-                              struct arena *a)
+/* A host whose private key the task would get with its secret of this name; unset: there is none. */
+static struct str host_of_key_secret(const struct sched *s, const struct api_task_config *task, struct str name,
+                                     struct arena *a)
 {
     struct route_list own = task_routes(task, a);
     for (const struct api_route *r = own.v; r < own.v + own.n; r++)
@@ -48,4 +49,13 @@ struct str host_of_key_secret(const struct sched *s, const struct api_task_confi
         if (route_host(s, r->key)->n_claims) return r->key;
     }
     return (struct str){ 0 };
+}
+
+struct str routes_withhold_secret(const struct sched *s, const struct api_task_config *task, struct str name,
+                                  struct arena *a)
+{
+    struct str host = host_of_key_secret(s, task, name, a);
+    if (!host.p) return (struct str){ 0 };
+    return arena_strf(a, "is the certificate of %.*s, whose key only edges get (give the job a secret of its own)",
+                      STR_ARG(host));
 }

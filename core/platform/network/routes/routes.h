@@ -28,37 +28,34 @@ enum { EDGE_CONTACT_MS = 30 * 1000 }; /* after which an edge is not in contact; 
 
 /* ---------------- for commands that deploy a valid task: admit.c ---------------- */
 
-/* What becomes of a route that another job has. */
-enum route_claim {
-    ROUTES_ASK,    /* the command is rejected */
-    ROUTES_TAKE,   /* it moves, within the role */
-    ROUTES_RESUME, /* it stays there: a revert, a start or a scaling must not fail for it */
-};
-
 /* Returns false with an error in the response. */
 bool routes_admit(struct command *c, const struct api_task_config *task, enum route_claim claim);
 void routes_warn(struct command *c, const struct api_task_config *task, enum route_claim claim);
 /* Follows a command with ROUTES_TAKE. It does nothing after an error or in a dry run. */
 void routes_take(struct command *c, const struct api_task_config *task);
 
+/* ---------------- deployments.c ---------------- */
+
+/* The hook on_deployment. */
+bool routes_on_deployment(struct command *c, enum deploy_phase phase, const struct deployed_job *job);
+/* Stops the job. Unlike after a stop by a user, routes that it has taken over return to their earlier jobs. */
+void job_retire(struct command *c, const struct api_job_key *key, struct str message);
+
 /* ---------------- the secrets of routes: route_secrets.c ---------------- */
 
 /* A sentence on the first secret of a route that is known to be missing; unset: there is none. */
 struct str routes_missing_secret(const struct sched *s, const struct api_task_config *task, struct arena *a);
-/* A host whose private key the task would get with its secret of this name; unset: there is none. */
-struct str host_of_key_secret(const struct sched *s, const struct api_task_config *task, struct str name,
-                              struct arena *a);
+/* The hook withholds_secret. No task gets a route's private key: with that of a wildcard, a preview could pass for
+ * production. */
+struct str routes_withhold_secret(const struct sched *s, const struct api_task_config *task, struct str name,
+                                  struct arena *a);
 
 /* ---------------- addresses: urls.c ---------------- */
 
-struct url_list {
-    struct str *v;
-    uint32_t n;
-};
 /* "https://example.com/shop", with the port of an edge if that is not the usual one. */
 struct str route_url(const struct sched *s, const struct api_route *route, struct arena *a);
 /* Without the redirects. */
-struct url_list routes_urls(const struct sched *s, const struct api_task_config *task, struct arena *a);
+struct str_list routes_urls(const struct sched *s, const struct api_task_config *task, struct arena *a);
 
 /* ---------------- hosts: claims.c ---------------- */
 

@@ -1,8 +1,9 @@
 /* The leader's table of the jobs with routes. It follows the job records, and keeps the claims in step with them. */
 #include "core/platform/network/routes/routes_impl.h"
 
-#include "core/record/record.h"
+#include "core/platform/network/routes/passwords.h"
 #include "core/platform/network/routes/reach.h"
+#include "core/record/record.h"
 #include "core/tasks/availability.h"
 
 #include <assert.h>
@@ -303,6 +304,12 @@ const struct sched_feature routes_feature = {
     .on_task_changed = on_task_changed,
     .on_job_changed = on_job_changed,
     .on_step_end = on_step_end,
+    .on_deployment = routes_on_deployment,
+    .delays_stop = edges_would_miss_successor,
+    .reach = reach_of_task,
+    .urls = routes_urls,
+    .kept_secrets = passwords_kept_secrets,
+    .withholds_secret = routes_withhold_secret,
 };
 
 /* ---------------- reading ---------------- */

@@ -15,10 +15,10 @@ struct str route_url(const struct sched *s, const struct api_route *route, struc
     return arena_strf(a, "%s://%s%s%s", is_plain ? "http" : "https", route->host.p, port_text, path);
 }
 
-struct url_list routes_urls(const struct sched *s, const struct api_task_config *task, struct arena *a)
+struct str_list routes_urls(const struct sched *s, const struct api_task_config *task, struct arena *a)
 {
     struct route_list routes = task_routes(task, a);
-    struct url_list urls = { ARENA_ARRAY(a, struct str, routes.n), 0 };
+    struct str_list urls = { ARENA_ARRAY(a, struct str, routes.n), 0 };
     for (uint32_t i = 0; i < routes.n; i++)
         if (!routes.v[i].redirect.p) urls.v[urls.n++] = route_url(s, &routes.v[i], a);
     return urls;

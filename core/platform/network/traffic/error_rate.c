@@ -56,7 +56,8 @@ static bool parse_limit(struct str value, double *ret)
     return true;
 }
 
-bool error_rate_request_ok(struct command *c, const struct api_job_update_request *request)
+/* Fails the command if the option is invalid, and warns if it can have no effect. */
+static bool request_ok(struct command *c, const struct api_job_update_request *request)
 {
     struct str value = metadata_value(request->metadata, request->n_metadata, STR(OPTION_MAX_ERROR_RATE));
     if (!value.p) return true;
@@ -74,6 +75,11 @@ bool error_rate_request_ok(struct command *c, const struct api_job_update_reques
              "reported the requests that update.max_error_rate needs",
              SHORTEST_WATCH_SECS);
     return true;
+}
+
+static bool on_deployment(struct command *c, enum deploy_phase phase, const struct deployed_job *job)
+{
+    return phase != DEPLOY_CHECK_UPDATE || request_ok(c, job->update_request);
 }
 
 /* ---------------- comparisons ---------------- */
@@ -138,29 +144,23 @@ static const struct comparison *comparison_judging(const struct sched *s, const 
     return c && is_current(c, j) && is_new_task(c, t) ? c : NULL;
 }
 
-bool error_rate_rejects(const struct sched *s, const struct task *t)
+static enum request_verdict judge_requests(const struct sched *s, const struct task *t, struct arena *a,
+                                           struct str *ret_why)
 {
     const struct comparison *c = comparison_judging(s, t);
-    return c && evidence_judge(&c->evidence, &(struct versions){ 0 }) == EVIDENCE_REJECTS;
-}
+    if (!c) return REQUESTS_ACCEPTED;
 
-bool error_rate_doubts(const struct sched *s, const struct task *t)
-{
-    const struct comparison *c = comparison_judging(s, t);
-    return c && evidence_judge(&c->evidence, &(struct versions){ 0 }) == EVIDENCE_DOUBTS;
-}
+    struct versions v = { 0 };
+    enum request_verdict verdict = evidence_judge(&c->evidence, &v);
+    if (verdict != REQUESTS_REJECTED || !ret_why) return verdict;
 
-struct str error_rate_explain(const struct sched *s, const struct task *t, struct arena *a)
-{
-    const struct comparison *c = find_comparison(s, store_job_of(t)->text);
-    assert(c);
-    struct versions v;
-    (void)evidence_judge(&c->evidence, &v);
-    return arena_strf(a,
-                      "the new version failed %lld of %lld requests (%.3g%%; update.max_error_rate is %g%%), and the "
-                      "old one %lld of %lld",
-                      (long long)v.new_tasks.errors, (long long)v.new_tasks.requests, 100 * tally_rate(v.new_tasks),
-                      100 * c->evidence.limit, (long long)v.old_tasks.errors, (long long)v.old_tasks.requests);
+    *ret_why =
+        arena_strf(a,
+                   "the new version failed %lld of %lld requests (%.3g%%; update.max_error_rate is %g%%), and the "
+                   "old one %lld of %lld",
+                   (long long)v.new_tasks.errors, (long long)v.new_tasks.requests, 100 * tally_rate(v.new_tasks),
+                   100 * c->evidence.limit, (long long)v.old_tasks.errors, (long long)v.old_tasks.requests);
+    return verdict;
 }
 
 /* ---------------- counting ---------------- */
@@ -292,4 +292,6 @@ const struct sched_feature error_rate_feature = {
     .release = release,
     .on_task_changed = on_task_changed,
     .on_job_changed = on_job_changed,
+    .on_deployment = on_deployment,
+    .judge_requests = judge_requests,
 };

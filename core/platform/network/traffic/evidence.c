@@ -9,7 +9,7 @@ enum { ENOUGH_REQUESTS = 20, ENOUGH_ERRORS = 5, DOUBTFUL_ERRORS = 2 };
 #define CLEAR_FACTOR 1.25
 
 /* The scores that a difference needs, in standard deviations. The first is high because each report is another chance
- * of a false alarm. test/unit/core/error_evidence.c measures how often they misjudge. */
+ * of a false alarm. test/unit/platform/error_evidence.c measures how often they misjudge. */
 #define ABOVE_OLD_SCORE 3.6
 #define ABOVE_LIMIT_SCORE 1.8
 #define ONSET_SCORE 2.65
@@ -63,12 +63,12 @@ static bool is_suspect(const struct evidence *e, struct versions v)
     return rate > e->limit && rate > CLEAR_FACTOR * tally_rate(v.old_tasks);
 }
 
-static enum evidence_verdict verdict_on(const struct evidence *e, struct versions v, bool is_clearly_worse)
+static enum request_verdict verdict_on(const struct evidence *e, struct versions v, bool is_clearly_worse)
 {
-    if (!is_suspect(e, v) || v.new_tasks.errors < DOUBTFUL_ERRORS) return EVIDENCE_ACCEPTS;
-    if (v.new_tasks.requests < ENOUGH_REQUESTS) return EVIDENCE_DOUBTS;
-    if (v.new_tasks.errors < ENOUGH_ERRORS || !is_clearly_worse) return EVIDENCE_ACCEPTS;
-    return exceeds_limit(e, v.new_tasks, ABOVE_LIMIT_SCORE) ? EVIDENCE_REJECTS : EVIDENCE_ACCEPTS;
+    if (!is_suspect(e, v) || v.new_tasks.errors < DOUBTFUL_ERRORS) return REQUESTS_ACCEPTED;
+    if (v.new_tasks.requests < ENOUGH_REQUESTS) return REQUESTS_DOUBTED;
+    if (v.new_tasks.errors < ENOUGH_ERRORS || !is_clearly_worse) return REQUESTS_ACCEPTED;
+    return exceeds_limit(e, v.new_tasks, ABOVE_LIMIT_SCORE) ? REQUESTS_REJECTED : REQUESTS_ACCEPTED;
 }
 
 static struct versions open_periods(const struct evidence *e)
@@ -79,7 +79,7 @@ static struct versions open_periods(const struct evidence *e)
 
 /* Scores each period by itself (Stouffer's method). In a plain sum, an outage would count against the version that had
  * more instances at its time. */
-static enum evidence_verdict judge_side_by_side(const struct evidence *e, struct versions *ret_basis)
+static enum request_verdict judge_side_by_side(const struct evidence *e, struct versions *ret_basis)
 {
     double weight = weight_of(e->period);
     double scores = e->scores + weight * score_above(e->period.new_tasks, e->period.old_tasks);
@@ -96,12 +96,12 @@ static struct tally old_baseline(const struct evidence *e)
     return score_above(smaller, larger) > ONSET_SCORE ? smaller : larger;
 }
 
-static enum evidence_verdict judge_alone(const struct evidence *e, struct versions *ret_basis)
+static enum request_verdict judge_alone(const struct evidence *e, struct versions *ret_basis)
 {
     struct versions v = *ret_basis = (struct versions){ e->bad_run, old_baseline(e) };
 
     /* Blame an outage if the errors began after the version had served well. A bad one fails from its start. */
-    if (score_above(e->bad_run, e->good_run) > ONSET_SCORE) return EVIDENCE_ACCEPTS;
+    if (score_above(e->bad_run, e->good_run) > ONSET_SCORE) return REQUESTS_ACCEPTED;
 
     /* After a failover, the figures of the old version may be missing. */
     if (e->misses_history && v.old_tasks.requests < ENOUGH_REQUESTS) return verdict_on(e, v, false);
@@ -112,10 +112,10 @@ static enum evidence_verdict judge_alone(const struct evidence *e, struct versio
     return verdict_on(e, v, is_clearly_worse);
 }
 
-enum evidence_verdict evidence_judge(const struct evidence *e, struct versions *ret_basis)
+enum request_verdict evidence_judge(const struct evidence *e, struct versions *ret_basis)
 {
-    enum evidence_verdict verdict = judge_side_by_side(e, ret_basis);
-    if (verdict == EVIDENCE_REJECTS || !e->is_alone) return verdict;
+    enum request_verdict verdict = judge_side_by_side(e, ret_basis);
+    if (verdict == REQUESTS_REJECTED || !e->is_alone) return verdict;
     return judge_alone(e, ret_basis);
 }
 

@@ -36,12 +36,7 @@ void evidence_add_alone(struct evidence *e, struct tally report);
 /* A task has got its first request, or has stopped. */
 void evidence_end_period(struct evidence *e);
 
-enum evidence_verdict {
-    EVIDENCE_ACCEPTS,
-    EVIDENCE_DOUBTS, /* the rate looks too high, but there are too few requests */
-    EVIDENCE_REJECTS,
-};
 /* `ret_basis` gets the figures on which the verdict rests. */
-enum evidence_verdict evidence_judge(const struct evidence *e, struct versions *ret_basis);
+enum request_verdict evidence_judge(const struct evidence *e, struct versions *ret_basis);
 
 #endif

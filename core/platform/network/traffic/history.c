@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/map.h"
 #include "core/base/stats.h"
+#include "core/status/problems.h"
 
 #include <assert.h>
 
@@ -198,4 +199,20 @@ static void release(struct sched *s)
     map_delete_all(&s->traffic->jobs);
 }
 
-const struct sched_feature traffic_feature = { .state = FEATURE_STATE(traffic), .init = init, .release = release };
+static struct str describe_failing(struct sched *s, const struct api_job_key *key, enum job_fact fact, struct arena *a)
+{
+    if (fact != FACT_FAILING_REQUESTS) return (struct str){ 0 };
+
+    struct str job = store_job(s->store, key)->text;
+    struct tally latest = traffic_failing(s, job, problem_of(s, PROBLEM_JOB_FAILING_REQUESTS, job) != NULL);
+    if (!latest.errors) return (struct str){ 0 };
+    return arena_strf(a, "%lld of the last %lld requests (%.0f%%) got a status of 5xx, or no whole response.",
+                      (long long)latest.errors, (long long)latest.requests, 100 * tally_rate(latest));
+}
+
+const struct sched_feature traffic_feature = {
+    .state = FEATURE_STATE(traffic),
+    .init = init,
+    .release = release,
+    .job_fact = describe_failing,
+};

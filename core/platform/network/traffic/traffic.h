@@ -46,14 +46,11 @@ struct tally traffic_failing(const struct sched *s, struct str job, bool is_list
 
 extern const struct sched_feature error_rate_feature;
 
-/* Fails the command if the option is invalid, and warns if it can have no effect. */
-bool error_rate_request_ok(struct command *c, const struct api_job_update_request *request);
 void error_rate_count(struct sched *s, const struct api_task_traffic *entries, uint32_t n);
-/* Whether the task runs the new version of an active update, and that version fails too many requests. */
-bool error_rate_rejects(const struct sched *s, const struct task *t);
-/* For such a task: "the new version failed 20 of 40 requests ...". */
-struct str error_rate_explain(const struct sched *s, const struct task *t, struct arena *a);
-/* Whether the task's version looks as if it would be rejected, but has had too few requests for that. */
-bool error_rate_doubts(const struct sched *s, const struct task *t);
+
+/* ---- calls.c ---- */
+
+void cmd_report_traffic(struct command *c);
+void cmd_get_job_traffic(struct command *c);
 
 #endif

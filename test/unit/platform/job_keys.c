@@ -31,7 +31,7 @@ static void every_method_rejects_tasks_of_another_job(void **state)
     rig_fail_over(r, 0);
     offsite_configure(r->s, OFFSITE_READ_ONLY);
     rig_lead(r);
-    for (const struct method *m = method_table; m < method_table + API_METHODS; m++) {
+    for (const struct method *m = method_next(NULL); m; m = method_next(m)) {
         const struct tdesc *args = m->idl->args;
         for (unsigned f = 0; f < args->n_fields; f++) {
             if (args->fields[f].type.st != &api_job_configuration_desc) continue;

@@ -172,7 +172,7 @@ static void random_event(struct rig *r)
 
 static void run_seed(uint64_t seed)
 {
-    print_message("SEED=%llu build/asan/test/core_random_calls\n", (unsigned long long)seed);
+    print_message("SEED=%llu build/asan/test/platform_random_calls\n", (unsigned long long)seed);
     rng.state = seed;
     struct sched_config c;
     rig_defaults(&c);

@@ -48,7 +48,7 @@ static bool is_rolled_back(struct scenario c)
                 evidence_add_side_by_side(&e, v);
             else
                 evidence_add_alone(&e, v.new_tasks);
-            if (evidence_judge(&e, &v) == EVIDENCE_REJECTS) return true;
+            if (evidence_judge(&e, &v) == REQUESTS_REJECTED) return true;
         }
         evidence_end_period(&e);
     }

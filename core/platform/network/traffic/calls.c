@@ -1,11 +1,10 @@
-/* The methods through which the edges report requests, and users read them
- * (core/platform/network/traffic/traffic.h). */
-#include "core/status/status.h"
+/* The methods through which the edges report requests, and users read them. */
+#include "core/platform/network/traffic/traffic.h"
 
 #include "core/base/limits.h"
 #include "core/status/problems.h"
+#include "core/status/status.h"
 #include "core/thrift/job_key.h"
-#include "core/platform/network/traffic/traffic.h"
 #include "core/update/update.h"
 #include "core/usage/rows.h"
 
@@ -72,7 +71,7 @@ void cmd_report_traffic(struct command *c)
     for (uint32_t i = 0; i < report->n_tasks; i++) {
         const struct task *t = store_task(s->store, report->tasks[i].task_id);
         if (t) count_for_machine(s, t, report->tasks[i].figures);
-        if (t && error_rate_rejects(s, t)) update_review_task(s, t);
+        if (t && features_judge_requests(s, t) == REQUESTS_REJECTED) update_review_task(s, t);
     }
 }
 
