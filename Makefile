@@ -358,11 +358,12 @@ has-aurora:
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
 has-mysql:
 	@test -x "$(MYSQL_BIN)/mysqld" || { echo 'MYSQL_BIN must be the directory of mysqld of MySQL (got "$(MYSQL_BIN)")' >&2; exit 2; }
-# The caller's variables, such as ONLY or SEED, would narrow a step, so the gate gets none of them.
-release-check: has-mesos has-aurora has-mysql ## what a release must pass, as root: make release-check MESOS_BIN=DIR AURORA_BIN=DIR MYSQL_BIN=DIR
+# The caller's variables, such as ONLY or SEED, would narrow a step, so the check gets none of them.
+release-check: has-mesos has-aurora has-mysql ## what a release must pass, as root: make release-check MESOS_BIN=DIR AURORA_BIN=DIR MYSQL_BIN=DIR [STEPS=ci,java]
 	@test "$(IS_ROOT)" || { echo 'release-check needs root; otherwise tests would be skipped' >&2; exit 2; }
-	@env $(addprefix -u ,MAKEFLAGS MAKELEVEL ONLY SEED FIRST TEST_OPTIONS FILES OPERATIONS PACKAGES) MESOS_BIN="$(abspath $(MESOS_BIN))" \
-	    AURORA_BIN="$(abspath $(AURORA_BIN))" MYSQL_BIN="$(abspath $(MYSQL_BIN))" timeout --verbose 75m test/gate.sh
+	@env $(addprefix -u ,MAKEFLAGS MAKELEVEL ONLY SEED FIRST TEST_OPTIONS FILES OPERATIONS PACKAGES BUILD PYTHONPATH) \
+	    MESOS_BIN="$(abspath $(MESOS_BIN))" AURORA_BIN="$(abspath $(AURORA_BIN))" MYSQL_BIN="$(abspath $(MYSQL_BIN))" \
+	    $(PYTHON) -B test/release_check.py --only "$(STEPS)" --side-by-side $(or $(SIDE_BY_SIDE),1)
 .PHONY: tsan-build
 tsan-build: deps-test
 	+@$(SUBMAKE) MODE=tsan build/tsan/aurora-scheduler build/tsan/mesos-local

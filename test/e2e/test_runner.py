@@ -193,11 +193,10 @@ class RunnerTest(unittest.TestCase):
         for one, other in itertools.permutations(selections, 2):
             self.assertFalse(f"{one}.".startswith(f"{other}."), f"{one} runs twice on a real Mesos")
         on_mesos = [name.split(".")[0] for name in selections]
-        self.assertLessEqual({*tiers.GATE_ON_MESOS, *tiers.GATE_IN_GUEST}, set(selections))
         for case in tiers.DECISIONS:
             self.assertTrue(callable(pkgutil.resolve_name(case)), case)
 
-        listed = {*on_mesos, *tiers.GATE_LOCAL, *COVERED_BY.values()}
+        listed = {*on_mesos, *COVERED_BY.values()}
         listed |= runner.ALONE | runner.LONGEST | runner.SANITIZED_E2E | runner.COUNTING_E2E
         with contextlib.chdir(os.path.join(os.path.dirname(PATH), "..")):
             jobs = runner.find_jobs(["build/asan"], ["unit", "e2e"], "", None, ",".join(tiers.TIERS))

@@ -29,11 +29,6 @@ NO_CASE = "no case of this module is in the tiers"
 ON_CGROUPS_V2 = ["test_check_probes", "test_commands", "test_launch_table", "test_lifecycle", "test_task_tools",
                  "test_usage_history.Measuring",
                  "test_dumps.CommandsTest.test_a_dump_stops_nothing_and_is_loaded_in_private"]
-# test/gate.sh runs these whole: on mesos-local, on a real Mesos, and in a guest with cgroups v2.
-GATE_LOCAL = ["test_redundancy", "test_app_images", "test_image_volumes", "test_dumps", "test_dump_presets",
-              "test_dump_rehearsals", "test_dump_imports", "test_setup_restore", "test_local_restarts", "test_faults"]
-GATE_ON_MESOS = ["test_setup_machines", "test_launch_commands"]
-GATE_IN_GUEST = ["test_task_cgroups"]
 # These modules test the scheduler's decisions, which no agent changes. One case shows that they hold on a real one.
 DECISIONS = ["test_availability.AvailabilityTest.test_host_drain_moves_one_instance_at_a_time",
              "test_full_cluster.FullCluster.test_an_update_and_a_drain_complete_while_batch_jobs_keep_arriving",

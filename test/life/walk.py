@@ -24,6 +24,7 @@ from readme_server import Server  # noqa: E402
 
 SEED = int(os.environ.get("SEED") or random.randrange(10**6))
 MINUTES = float(os.environ.get("MINUTES") or 20)
+ROUNDS = int(os.environ.get("ROUNDS") or 0)
 OPERATIONS = os.environ.get("OPERATIONS", "").replace(",", " ").split() or Team.OPERATIONS
 PACKAGES = Path(os.environ.get("PACKAGES") or BUILD).resolve()
 # The second operation of a round begins this long after the first, so that their order is known.
@@ -226,7 +227,8 @@ class Walk:
             began = time.time()
             self.play_round(number)
             longest_s = max(longest_s, time.time() - began)
-            if time.time() + longest_s / 2 > deadline:
+            is_last = number == ROUNDS if ROUNDS else time.time() + longest_s / 2 > deadline
+            if is_last:
                 break
 
         visits = sum(len(v.visits) for e in self.environments for v in e.judge.visitors.values())
