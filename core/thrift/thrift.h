@@ -1,4 +1,4 @@
-/* The data model and its encodings. The files core/thrift/idl/*.thrift declare every structure that clients send and
+/* The data model and its encodings. The files in core/thrift/idl declare every structure that clients send and
  * that the log stores. core/thrift/idl/gen.py turns each one into a C struct and a descriptor, and the functions below
  * work on any struct through its descriptor, so that no structure needs a codec of its own.
  *
