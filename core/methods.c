@@ -144,7 +144,7 @@ static const struct method own_methods[API_METHODS] = {
 };
 /* clang-format on */
 
-const struct method *method_of(enum api_method id)
+const struct method *method_by_id(enum api_method id)
 {
     assert(id < API_METHODS);
     if (own_methods[id].idl) return &own_methods[id];
@@ -154,14 +154,14 @@ const struct method *method_of(enum api_method id)
 const struct method *method_next(const struct method *previous)
 {
     for (int id = previous ? (int)method_id(previous) + 1 : 0; id < API_METHODS; id++)
-        if (method_of(id)) return method_of(id);
+        if (method_by_id(id)) return method_by_id(id);
     return NULL;
 }
 
 const struct method *method_find(struct str name)
 {
     for (int id = 0; id < API_METHODS; id++)
-        if (str_eq(str_c(api_methods[id].name), name)) return method_of(id);
+        if (str_eq(str_c(api_methods[id].name), name)) return method_by_id(id);
     return NULL;
 }
 

@@ -8,7 +8,7 @@
 #include "api.gen.h"
 
 /* NULL only for a method of the platform, in a program that is linked without it. */
-const struct method *method_of(enum api_method id);
+const struct method *method_by_id(enum api_method id);
 /* The first method if `previous` is NULL, and NULL after the last. */
 const struct method *method_next(const struct method *previous);
 static inline enum api_method method_id(const struct method *m)

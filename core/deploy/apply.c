@@ -415,7 +415,7 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
     if (is_file_of_one_job(d, c)) features_note_deployment(c, DEPLOY_BEGIN_FILE, deployed);
     if (c->method && terms->reverts_to) features_note_deployment(c, DEPLOY_BEGIN_REVERT, deployed);
     features_note_deployment(c, DEPLOY_BEGIN, deployed);
-    return deployed.update;
+    return started ? started->key : NULL;
 }
 
 struct surge_option deployment_surge(const struct deployment *d)

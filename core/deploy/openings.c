@@ -2,6 +2,7 @@
 
 #include "core/base/wildcard.h"
 #include "core/record/record.h"
+#include "core/thrift/job_options.h"
 #include "core/thrift/task_allow.h"
 
 static struct str allow_of(const struct api_task_config *task)

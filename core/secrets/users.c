@@ -3,6 +3,7 @@
 #include "core/launch/plan.h"
 #include "core/record/facts.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_routes.h"
 
 /* The unit of work is a look at one task. */
 enum { BATCH_WORK = 2 * LIMIT_READ_ROWS, SECRET_WORK = 4, PLAN_WORK = 20, PLAN_BYTES_PER_WORK = 4 };

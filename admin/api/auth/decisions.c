@@ -174,7 +174,7 @@ static bool may_call(const struct auth *a, const struct subject *who, const stru
     if (method_id(m) == API_METHOD_CREATE_TOKEN && who->token) return false;
 
     /* A user who may set secrets may see their names. */
-    const struct method *set_secret = method_of(API_METHOD_SET_SECRET);
+    const struct method *set_secret = method_by_id(API_METHOD_SET_SECRET);
     if (method_id(m) == API_METHOD_LIST_SECRETS && subject_has(who, permission_of_call(set_secret, scope))) return true;
 
     return subject_has(who, permission_of_call(m, scope));
@@ -257,7 +257,7 @@ static enum auth_verdict check_source(struct auth *a, const struct subject *who,
 {
     if (!job_key_valid(restore->source) || job_key_eq(restore->source, restore->job)) return AUTH_ALLOWED;
 
-    const struct method *m = method_of(API_METHOD_EXPORT_VOLUME);
+    const struct method *m = method_by_id(API_METHOD_EXPORT_VOLUME);
     struct api_export_volume_args args = { .job = restore->source };
     THRIFT_SET(&args, shared, restore->shared);
     struct api_job_key scope = method_scope(m, &args);
@@ -292,7 +292,7 @@ static enum auth_verdict check_restore(struct auth *a, const struct subject *who
     bool deploys = restore->description && task_dump_method(restore->description->task_config, &scratch);
     arena_release(&scratch);
 
-    const struct method *m = method_of(API_METHOD_APPLY_JOB);
+    const struct method *m = method_by_id(API_METHOD_APPLY_JOB);
     if (deploys && !may_call(a, who, m, *restore->job)) return deny_call(a, who, m, *restore->job, why);
     return check_source(a, who, restore, why);
 }
@@ -337,9 +337,9 @@ static const struct method *deploying_method(const struct method *m)
 {
     switch (method_id(m)) {
     case API_METHOD_PLAN_JOB:
-        return method_of(API_METHOD_APPLY_JOB);
+        return method_by_id(API_METHOD_APPLY_JOB);
     case API_METHOD_PLAN_RELEASE:
-        return method_of(API_METHOD_START_RELEASE);
+        return method_by_id(API_METHOD_START_RELEASE);
     case API_METHOD_APPLY_JOB:
     case API_METHOD_CREATE_JOB:
     case API_METHOD_SCHEDULE_CRON_JOB:
@@ -376,8 +376,8 @@ struct api_login *auth_describe(const struct auth *a, struct str user, struct ap
     THRIFT_SET(l, may_read, !a->private_reads || (user.p && subject_reads_job(&who, &scope)));
     THRIFT_SET(l, may_exec, !a->on || (user.p && subject_has(&who, permission_for("task", "exec", scope))));
     struct api_job_key some_job = { str_c(permission_some), str_c(permission_some), str_c(permission_some) };
-    THRIFT_SET(l, may_deploy_some, !a->on || may_call(a, &who, method_of(API_METHOD_APPLY_JOB), some_job));
-    THRIFT_SET(l, may_set_some_secret, !a->on || may_call(a, &who, method_of(API_METHOD_SET_SECRET), some_job));
+    THRIFT_SET(l, may_deploy_some, !a->on || may_call(a, &who, method_by_id(API_METHOD_APPLY_JOB), some_job));
+    THRIFT_SET(l, may_set_some_secret, !a->on || may_call(a, &who, method_by_id(API_METHOD_SET_SECRET), some_job));
     struct permission confirming = permission_for("http", "massfailure", ALL_JOBS);
     THRIFT_SET(l, may_confirm_mass_failure, !a->on || (user.p && subject_has(&who, confirming)));
     THRIFT_SET(l, uses_kerberos, a->kerberos != NULL);

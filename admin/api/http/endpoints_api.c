@@ -26,7 +26,7 @@ void page_methods(struct page *p)
     buf_addc(p->out, '[');
     for (int i = 0; i < API_METHODS; i++) {
         if (i) buf_addc(p->out, ',');
-        write_method(method_of(i), p->out);
+        write_method(method_by_id(i), p->out);
     }
     buf_addc(p->out, ']');
 }
@@ -63,7 +63,7 @@ void page_apihelp(struct page *p)
     html_page(p, "API", "Methods of the API");
     buf_adds(p->out, "<p>POST /api/v1/&lt;method&gt; with a JSON object of arguments</p>\n"
                      "<table>\n<tr><th>Method</th><th>Arguments</th><th></th></tr>\n");
-    for (int i = 0; i < API_METHODS; i++) write_help(method_of(i), p->out);
+    for (int i = 0; i < API_METHODS; i++) write_help(method_by_id(i), p->out);
     buf_adds(p->out, "</table>\n");
     html_end(p->out);
 }

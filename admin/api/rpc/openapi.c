@@ -310,7 +310,7 @@ void openapi_write(const struct openapi_page *pages, size_t n_pages, struct buf 
              BUILD_VERSION, security);
     for (int i = 0; i < API_METHODS; i++) {
         if (i) buf_addc(out, ',');
-        write_method(method_of(i), &refs, out);
+        write_method(method_by_id(i), &refs, out);
     }
     for (size_t i = 0; i < n_pages; i++) {
         buf_addc(out, ',');

@@ -152,7 +152,7 @@ static void cpus_json(const struct client *k, struct buf *b)
     quota_json(k->count, b);
 }
 
-static const char *method_of(const struct client *k)
+static const char *method_by_id(const struct client *k)
 {
     static const char *const methods[ASKS] = {
         [ASK_CREATE] = "createJob", [ASK_READ] = "getTasksStatus",   [ASK_RESTART] = "restartShards",
@@ -173,7 +173,7 @@ static bool ask(struct client *k, struct host *h)
     };
     struct buf b = { 0 };
     args[k->ask](k, &b);
-    bool taken = process_call(h, (uint64_t)k->id << 32 | k->attempt, method_of(k), buf_cstr(&b));
+    bool taken = process_call(h, (uint64_t)k->id << 32 | k->attempt, method_by_id(k), buf_cstr(&b));
     buf_release(&b);
     return taken;
 }

@@ -1,8 +1,9 @@
 /* The two sides of a transfer: tasks on agents, or the user's client. Each makes a request to the leader's relay once a
  * second, which becomes an EV_TRANSFER. A task talks to the leader directly, so it goes on while its agent's process is
  * down. It exits when the leader no longer has its transfer in progress. */
-#include "core/thrift/job_key.h"
+#include "core/operation/operation.h"
 #include "core/platform/backup/transfer/transfer.h"
+#include "core/thrift/job_key.h"
 #include "test/sim/lib/model_impl.h"
 
 #include <assert.h>

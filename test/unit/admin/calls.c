@@ -300,7 +300,7 @@ static void only_calls_that_stop_something_skip_the_queue(void **state)
     struct peer greedy = ask(f, 1, "getJobs", 2);
     let_arrive(f);
     for (int i = 0; i < API_METHODS; i++) {
-        struct peer p = ask(f, 1, method_of(i)->idl->name, 1);
+        struct peer p = ask(f, 1, method_by_id(i)->idl->name, 1);
         let_arrive(f);
         peer_close(&p);
     }
@@ -379,11 +379,11 @@ static void pages_of_other_origins_may_only_read(void **state)
     struct buf body = { 0 }, b = { 0 };
     buf_adds(&body, "{}");
     for (int i = 0; i < API_METHODS; i++) {
-        add_request(&b, method_of(i)->idl->name, foreign, &body);
+        add_request(&b, method_by_id(i)->idl->name, foreign, &body);
         assert_true(send_buf(&p, &b));
         assert_true(peer_expect(&p, "}"));
-        assert_int_equal(peer_count(&p, "HTTP/1.1 403"), method_of(i)->writes);
-        assert_int_equal(peer_count(&p, "AUTH_FAILED"), method_of(i)->writes);
+        assert_int_equal(peer_count(&p, "HTTP/1.1 403"), method_by_id(i)->writes);
+        assert_int_equal(peer_count(&p, "AUTH_FAILED"), method_by_id(i)->writes);
         buf_reset(&p.in);
     }
     assert_null(strstr(buf_cstr(&f->ran), "killTasks"));

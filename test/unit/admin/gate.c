@@ -278,7 +278,7 @@ static void reload(struct fixture *f, const char *ini, const char *said)
 static enum auth_verdict may_snapshot(struct fixture *f, const char *user)
 {
     struct denial why = { 0 };
-    enum auth_verdict v = auth_call(f->auth, str_c(user), method_of(API_METHOD_SNAPSHOT), NULL, &why);
+    enum auth_verdict v = auth_call(f->auth, str_c(user), method_by_id(API_METHOD_SNAPSHOT), NULL, &why);
     denial_release(&why);
     return v;
 }
@@ -323,7 +323,7 @@ static void test_every_method(void **state)
     struct fixture *f = *state;
     start(f, INI, NULL);
     for (int i = 0; i < API_METHODS; i++) {
-        const struct method *m = method_of(i);
+        const struct method *m = method_by_id(i);
         struct arena arena = { 0 };
         struct denial why = { 0 };
         void *args = arena_alloc(&arena, m->idl->args->size);
@@ -346,7 +346,7 @@ static void test_gradual_drain(void **state)
 {
     struct fixture *f = *state;
     start(f, "[users]\nann = a, oncall\nbob = b\n[roles]\noncall = thrift.AuroraAdmin:drainHosts\n", NULL);
-    const struct method *m = method_of(API_METHOD_SLA_DRAIN_HOSTS);
+    const struct method *m = method_by_id(API_METHOD_SLA_DRAIN_HOSTS);
     struct api_sla_policy policy = { .count_sla_policy = &(struct api_count_sla_policy){ 0 } };
     struct api_sla_drain_hosts_args args = { .default_sla_policy = &policy };
     struct denial why = { 0 };
@@ -364,7 +364,7 @@ static void test_job_roles(void **state)
     start(f, INI, NULL);
     struct api_job_key key = { .role = STR("www"), .environment = STR("prod"), .name = STR("web") };
     struct api_kill_tasks_args args = { .job = &key };
-    const struct method *m = method_of(API_METHOD_KILL_TASKS);
+    const struct method *m = method_by_id(API_METHOD_KILL_TASKS);
     struct denial why = { 0 };
     assert_int_equal(auth_call(f->auth, STR("bob"), m, &args, &why), AUTH_ALLOWED);
     key.role = STR("www2");

@@ -13,11 +13,11 @@ static void every_method_has_its_row(void **state)
     assert_int_equal(API_METHODS, 118);
     assert_int_equal(api_n_methods, API_METHODS);
     for (int i = 0; i < API_METHODS; i++) {
-        assert_ptr_equal(method_of(i)->idl, &api_methods[i]);
-        assert_ptr_equal(method_find(str_c(api_methods[i].name)), method_of(i));
-        assert_int_equal(method_id(method_of(i)), i);
-        if (method_of(i)->removes) assert_true(method_of(i)->writes);
-        if (strcmp(api_methods[i].service, "ReadOnlyScheduler") == 0) assert_false(method_of(i)->writes);
+        assert_ptr_equal(method_by_id(i)->idl, &api_methods[i]);
+        assert_ptr_equal(method_find(str_c(api_methods[i].name)), method_by_id(i));
+        assert_int_equal(method_id(method_by_id(i)), i);
+        if (method_by_id(i)->removes) assert_true(method_by_id(i)->writes);
+        if (strcmp(api_methods[i].service, "ReadOnlyScheduler") == 0) assert_false(method_by_id(i)->writes);
     }
     assert_null(method_find(STR("killtasks")));
     assert_null(method_find(STR("")));
@@ -86,20 +86,20 @@ static void every_path_exists(void **state)
     (void)state;
     for (int i = 0; i < API_METHODS; i++) {
         struct arena a = { 0 };
-        void *args = arena_alloc(&a, method_of(i)->idl->args->size);
+        void *args = arena_alloc(&a, method_by_id(i)->idl->args->size);
         /* Structs on the way must be set, or the rest of the path is not looked at. */
         static const char *const wrappers[] = { "description", "key", "request", "config", "jobUpdateQuery" };
         for (size_t w = 0; w < sizeof(wrappers) / sizeof(wrappers[0]); w++) {
             struct buf json = { 0 };
             buf_addf(&json, "{\"%s\":{%s}}", wrappers[w], w == 2 ? "\"taskConfig\":{}" : "");
-            (void)json_read(json.data, json.len, method_of(i)->idl->args, args, &a, JSON_PLAIN, NULL);
+            (void)json_read(json.data, json.len, method_by_id(i)->idl->args, args, &a, JSON_PLAIN, NULL);
             buf_release(&json);
         }
-        assert_null(method_job(method_of(i), args));
-        assert_null(method_role(method_of(i), args).p);
+        assert_null(method_job(method_by_id(i), args));
+        assert_null(method_role(method_by_id(i), args).p);
         /* All of AuroraSchedulerManager's methods are about either a job or a role, which must be permitted. */
-        if (strcmp(method_of(i)->idl->service, "AuroraSchedulerManager") == 0)
-            assert_true(!method_of(i)->job != !method_of(i)->role);
+        if (strcmp(method_by_id(i)->idl->service, "AuroraSchedulerManager") == 0)
+            assert_true(!method_by_id(i)->job != !method_by_id(i)->role);
         arena_release(&a);
     }
 }

@@ -2,6 +2,7 @@
 #include "core/platform/apps/release/release_impl.h"
 
 #include "core/jobs/checks.h"
+#include "core/platform/network/routes/routes.h"
 #include "core/record/images.h"
 #include "core/sched/long_command.h"
 #include "core/store/update_status.h"
