@@ -56,18 +56,16 @@ MODULES := core core/platform net log zk mesos mesos/local admin admin/client
 # In link order: each library is followed by those that it uses. Programs and tests take what they need from the archives.
 lib = $(B)/lib$(subst /,_,$(1)).a
 LIBS_core := $(call lib,core)
-LIBS_platform := $(call lib,core/platform) $(LIBS_core)
+# The platform calls the core, and the core needs the platform's tables. So both stand twice, and rules link them with $+.
+LIBS_platform := $(foreach pass,1 2,$(call lib,core/platform) $(LIBS_core))
 LIBS_net := $(call lib,net) $(LLHTTP_ARCHIVE) $(LIBS_core)
 LIBS_log := $(call lib,log) $(LIBS_core)
 LIBS_zk := $(call lib,zk) $(LIBS_core)
 LIBS_mesos := $(call lib,mesos) $(LIBS_net)
 LIBS_local := $(call lib,mesos/local) $(LIBS_mesos)
 LIBS_client := $(call lib,admin/client) $(call lib,log) $(call lib,zk) $(LIBS_net)
-LIBS_admin := $(call lib,admin) $(call lib,core/platform) $(call lib,log) $(call lib,zk) $(LIBS_mesos)
+LIBS_admin := $(call lib,admin) $(call lib,log) $(call lib,zk) $(LIBS_mesos) $(LIBS_platform)
 LIBS_core_deps := -lyaml -lm
-# The core finds the platform by this symbol, and comes later in the link order. So ask for the symbol at the start.
-WITH_PLATFORM := -Wl,--undefined=sched_extension
-override LDLIBS += $(WITH_PLATFORM)
 
 PROTOS := $(wildcard mesos/*.proto log/*.proto)
 PROTO_C := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
@@ -200,7 +198,7 @@ endif
 
 # ---- programs ----
 $(B)/aurora-scheduler: $(OBJ)/admin/server/main.o $(LIBS_admin)
-	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
+	@$(CC) $(CFLAGS) $(LDFLAGS) $+ $(LDLIBS) -o $@
 $(B)/mesos-local: $(OBJ)/mesos/local/main.o $(LIBS_local)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) $(LDLIBS_volume) -o $@
 OUTPUT_PARTS := $(OBJ)/mesos/agent/output/main.o $(call lib,mesos) $(LIBS_core)
@@ -242,12 +240,12 @@ $(TESTLIB): $(TESTLIB_SRC:%.c=$(OBJ)/%.o)
 # There are hundreds of these programs, and mold links them faster.
 UNIT_LINKER := $(if $(shell command -v mold),-fuse-ld=mold)
 UNIT_LDLIBS_core := $(LIBS_core_deps)
-UNIT_LDLIBS_platform := $(WITH_PLATFORM) $(LIBS_core_deps)
+UNIT_LDLIBS_platform := $(LIBS_core_deps)
 UNIT_LDLIBS_client := $(LDLIBS_client)
 define unit_rule
 $(B)/test/$(call unit_name,$(1)): $(1:%.c=$(OBJ)/%.o) $(if $(filter platform admin client,$(2)),,$(NO_PLATFORM)) $(TESTLIB) $(LIBS_$(2))
 	@mkdir -p $$(@D)
-	@$$(CC) $$(CFLAGS) $$(UNIT_LINKER) $$(LDFLAGS) $$^ -lcmocka $$(or $$(UNIT_LDLIBS_$(2)),$$(LDLIBS)) -o $$@
+	@$$(CC) $$(CFLAGS) $$(UNIT_LINKER) $$(LDFLAGS) $$+ -lcmocka $$(or $$(UNIT_LDLIBS_$(2)),$$(LDLIBS)) -o $$@
 endef
 $(foreach s,$(UNIT_SRC),$(eval $(call unit_rule,$(s),$(notdir $(patsubst %/,%,$(dir $(s)))))))
 # A simulation intercepts each function for which test/sim/lib defines a __wrap_. LMDB and ZooKeeper's client are linked
@@ -282,7 +280,7 @@ $(B)/test/tool_%: $(OBJ)/test/lib/tool_%.o $(LIBS_admin) $(call lib,mesos/local)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $(filter %.o,$^) $(call lib,mesos/local) $(LIBS_admin) $(LDLIBS) -o $@
 $(B)/test/tool_metered: $(addprefix $(OBJ)/,test/lib/tool_metered.o test/lib/work.o admin/server/main.o) $(LIBS_admin)
 	@mkdir -p $(@D)
-	@$(CC) $(CFLAGS) $(LDFLAGS) -Wl,--wrap=looplag_start,--wrap=looplag_stop,--wrap=uv_queue_work $^ $(LDLIBS) -o $@
+	@$(CC) $(CFLAGS) $(LDFLAGS) -Wl,--wrap=looplag_start,--wrap=looplag_stop,--wrap=uv_queue_work $+ $(LDLIBS) -o $@
 $(B)/test/bench_%: $(OBJ)/test/bench/%.o $(BENCHLIB_OBJ) $(LIBS_admin)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $(filter %.o,$^) $(LIBS_admin) $(LDLIBS) -o $@
@@ -290,7 +288,7 @@ $(B)/test/bench_%: $(OBJ)/test/bench/%.o $(BENCHLIB_OBJ) $(LIBS_admin)
 WORK_MODELS := checker cluster disk file_limit ledger loop loop_tcp majority network sockets system thread world zookeeper
 $(B)/test/bench_work: $(patsubst %.c,$(OBJ)/%.o,$(wildcard test/bench/work/*.c) $(WORK_MODELS:%=test/sim/lib/%.c)) $(LIBS_admin)
 	@mkdir -p $(@D)
-	@$(CC) $(CFLAGS) -Wl,--defsym=__real_membership_entry_decode=membership_entry_decode $(call sim_link,$^) -o $@
+	@$(CC) $(CFLAGS) -Wl,--defsym=__real_membership_entry_decode=membership_entry_decode $(call sim_link,$+) -o $@
 $(B)/test/fuzz_client_%: $(OBJ)/test/fuzz/client_%.o $(LIBS_client)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $(LDFLAGS) -fsanitize=fuzzer $^ $(LDLIBS_client) -o $@

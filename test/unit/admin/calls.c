@@ -304,8 +304,8 @@ static void only_calls_that_stop_something_skip_the_queue(void **state)
         let_arrive(f);
         peer_close(&p);
     }
-    assert_string_equal(buf_cstr(&f->ran), "getJobs:0 abortRelease:0 revertApplication:0 abortJobRestart:0 stopJob:0 "
-                                           "killTasks:0 pauseJobUpdate:0 abortJobUpdate:0 startMaintenance:0 "
+    assert_string_equal(buf_cstr(&f->ran), "getJobs:0 killTasks:0 pauseJobUpdate:0 abortJobUpdate:0 abortJobRestart:0 "
+                                           "stopJob:0 abortRelease:0 revertApplication:0 startMaintenance:0 "
                                            "drainHosts:0 slaDrainHosts:0 revokeToken:0 ");
     peer_close(&greedy);
 }
