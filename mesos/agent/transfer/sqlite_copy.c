@@ -1,5 +1,6 @@
 #include "mesos/agent/transfer/sqlite_copy.h"
 
+#include "mesos/agent/transfer/sqlite_process.h"
 #include "mesos/agent/transfer/writer.h"
 
 #include "core/base/logline.h"
@@ -7,23 +8,22 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
-#include <libgen.h>
-#include <limits.h>
-#include <signal.h>
 #include <sqlite3.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #define HEADER "SQLite format 3" /* with its NUL */
-#define TARGET_VFS "aurora-target"
 
-enum { BUSY_MS = 60 * 1000, IDLE_SECS = 2, PIECE_BYTES = 64 << 10, SECTOR_BYTES = 4096 };
+/* A task may have put anything in a file's place. */
+#define READ_FLAGS (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+
+enum { BUSY_MS = 60 * 1000, POLL_MS = 5, CLOCK_TICK_MS = 20, IDLE_SECS = 2, MAX_ATTEMPTS = 10, PIECE_BYTES = 64 << 10 };
+
+/* The bytes that SQLite's readers lock: sqlite.org/fileformat2.html#lockbyte, and sqlite.org/walformat.html#locks. */
+enum { SHARED_LOCK_OFFSET = 0x40000002, SHARED_LOCK_BYTES = 510, WAL_READ_LOCK_0_OFFSET = 123 };
 
 /* ---------------- recognizing one ---------------- */
 
@@ -32,10 +32,10 @@ bool sqlite_has_header(const void *bytes, size_t n)
     return n >= sizeof(HEADER) && memcmp(bytes, HEADER, sizeof(HEADER)) == 0;
 }
 
-/* Returns -1 unless the path is a database. A task may have put anything in its place. */
+/* Returns -1 unless the path is a database. */
 static int open_database(const char *path, struct stat *ret)
 {
-    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    int fd = open(path, READ_FLAGS);
     if (fd < 0) return -1;
 
     char header[sizeof(HEADER)];
@@ -72,176 +72,168 @@ static bool has_side_file(const char *path, const char *suffix)
     return exists;
 }
 
+static bool empty_file(int fd)
+{
+    return ftruncate(fd, 0) == 0 && lseek(fd, 0, SEEK_SET) == 0;
+}
+
+static bool copy_bytes(int source, int target)
+{
+    uint8_t piece[PIECE_BYTES];
+    for (ssize_t n; (n = read(source, piece, sizeof(piece))) != 0;)
+        if (n < 0 || !write_all(target, piece, (size_t)n)) return false;
+    return true;
+}
+
+static bool is_unchanged(int fd, const struct stat *before)
+{
+    struct stat now;
+    if (fstat(fd, &now) != 0 || now.st_size != before->st_size) return false;
+    return now.st_mtim.tv_sec == before->st_mtim.tv_sec && now.st_mtim.tv_nsec == before->st_mtim.tv_nsec;
+}
+
 /* Such a file may be an upload, which must keep every byte even if it is corrupt. Returns false if it is in use. */
 static bool copy_if_idle(const char *path, int source, const struct stat *before, int target)
 {
     /* A write within the same tick of the file system's clock would not show. */
     if (llabs(time(NULL) - before->st_mtime) < IDLE_SECS) return false;
     if (has_side_file(path, "-journal") || has_side_file(path, "-wal")) return false;
-
-    uint8_t piece[PIECE_BYTES];
-    for (ssize_t n; (n = read(source, piece, sizeof(piece))) != 0;)
-        if (n < 0 || !write_all(target, piece, (size_t)n)) return false;
-
-    struct stat after;
-    return fstat(source, &after) == 0 && after.st_mtime == before->st_mtime;
+    return copy_bytes(source, target) && is_unchanged(source, before);
 }
 
-/* ---------------- the target of a backup ---------------- */
+/* ---------------- the files of a database in use ---------------- */
 
-/* SQLite opens files only by name, so this VFS gives it the one descriptor of its process. */
-static int target_fd;
+/* All are open only for reading. -1: there is no such file. */
+struct source {
+    struct sqlite_files files;
+    int index;      /* the -shm file, of which only a lock is used */
+    struct stat st; /* of the database, from before its journal and its log were opened */
+};
 
-static int target_read(sqlite3_file *f, void *bytes, int n, sqlite3_int64 offset)
+static const struct source NO_SOURCE = { .files = { .database = -1, .journal = -1, .log = -1 }, .index = -1 };
+
+/* It releases the locks. */
+static void close_source(const struct source *s)
 {
-    (void)f;
-    memset(bytes, 0, (size_t)n);
-    ssize_t got = pread(target_fd, bytes, (size_t)n, offset);
-    if (got < 0) return SQLITE_IOERR_READ;
-    return got == n ? SQLITE_OK : SQLITE_IOERR_SHORT_READ;
+    int fds[] = { s->files.database, s->files.journal, s->files.log, s->index };
+    for (size_t i = 0; i < sizeof(fds) / sizeof(*fds); i++)
+        if (fds[i] >= 0) close(fds[i]);
 }
 
-static int target_write(sqlite3_file *f, const void *bytes, int n, sqlite3_int64 offset)
+/* Returns false if the file exists and cannot be opened. */
+static bool open_side_file(const char *path, const char *suffix, int *ret_fd)
 {
-    (void)f;
-    return pwrite(target_fd, bytes, (size_t)n, offset) == n ? SQLITE_OK : SQLITE_IOERR_WRITE;
+    struct buf name = { 0 };
+    buf_addf(&name, "%s%s", path, suffix);
+    *ret_fd = open(buf_cstr(&name), READ_FLAGS);
+    bool ok = *ret_fd >= 0 || errno == ENOENT || errno == ENAMETOOLONG;
+    buf_release(&name);
+    return ok;
 }
 
-static int target_truncate(sqlite3_file *f, sqlite3_int64 size)
+/* Returns the error, or NULL. */
+static const char *await_read_lock(int fd, off_t offset, off_t bytes)
 {
-    (void)f;
-    return ftruncate(target_fd, size) == 0 ? SQLITE_OK : SQLITE_IOERR_TRUNCATE;
+    struct flock lock = { .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = offset, .l_len = bytes };
+    for (int waited_ms = 0; fcntl(fd, F_OFD_SETLK, &lock) != 0; waited_ms += POLL_MS) {
+        if (errno != EAGAIN && errno != EACCES) return strerror(errno);
+        if (waited_ms >= BUSY_MS) return sqlite3_errstr(SQLITE_BUSY);
+        usleep(POLL_MS * 1000);
+    }
+    return NULL;
 }
 
-static int target_size(sqlite3_file *f, sqlite3_int64 *ret)
+/* Takes the two locks with which a reader keeps the database file from changing. The first delays commits, or in WAL
+ * mode the removal of the log. The second delays checkpoints. Returns the error, or NULL. */
+static const char *open_source(const char *path, struct source *s)
 {
-    (void)f;
-    *ret = lseek(target_fd, 0, SEEK_END);
-    return *ret < 0 ? SQLITE_IOERR_FSTAT : SQLITE_OK;
+    s->files.database = open_database(path, &s->st);
+    if (s->files.database < 0) return strerror(errno);
+    const char *error = await_read_lock(s->files.database, SHARED_LOCK_OFFSET, SHARED_LOCK_BYTES);
+    if (error) return error;
+
+    if (!open_side_file(path, "-shm", &s->index)) return strerror(errno);
+    if (s->index >= 0) error = await_read_lock(s->index, WAL_READ_LOCK_0_OFFSET, 1);
+    if (error) return error;
+
+    /* Let the file system's clock advance, so that every write from now on changes the file's time. */
+    if (fstat(s->files.database, &s->st) != 0) return strerror(errno);
+    usleep(CLOCK_TICK_MS * 1000);
+
+    if (!open_side_file(path, "-journal", &s->files.journal)) return strerror(errno);
+    return open_side_file(path, "-wal", &s->files.log) ? NULL : strerror(errno);
 }
 
-/* For closing, and for the characteristics of the device, of which it claims none. */
-static int target_nothing(sqlite3_file *f)
+/* If another database has taken the name, the side files may be that one's. */
+static bool is_replaced(const char *path, const struct source *s)
 {
-    (void)f;
-    return 0;
+    struct stat now;
+    return lstat(path, &now) != 0 || now.st_ino != s->st.st_ino;
 }
 
-/* Nobody else has the file, and it need not outlast a crash. */
-static int target_sync_or_lock(sqlite3_file *f, int how)
+/* The start of a journal or a log. SQLite changes it before it overwrites or drops any record that counts. */
+struct side_header {
+    uint8_t bytes[32];
+};
+
+/* What the file lacks counts as zeros. */
+static struct side_header read_side_header(int fd)
 {
-    (void)f, (void)how;
-    return SQLITE_OK;
+    struct side_header header = { 0 };
+    if (fd >= 0 && pread(fd, header.bytes, sizeof(header.bytes), 0) < 0) return (struct side_header){ 0 };
+    return header;
 }
 
-static int target_is_reserved(sqlite3_file *f, int *ret)
+static bool has_side_header(int fd, const struct side_header *before)
 {
-    (void)f;
-    *ret = false;
-    return SQLITE_OK;
-}
-
-static int target_control(sqlite3_file *f, int operation, void *arg)
-{
-    (void)f, (void)operation, (void)arg;
-    return SQLITE_NOTFOUND;
-}
-
-static int target_sector_bytes(sqlite3_file *f)
-{
-    (void)f;
-    return SECTOR_BYTES;
-}
-
-static int target_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *f, int flags, int *ret_flags)
-{
-    static const sqlite3_io_methods methods = { .iVersion = 1,
-                                                .xClose = target_nothing,
-                                                .xRead = target_read,
-                                                .xWrite = target_write,
-                                                .xTruncate = target_truncate,
-                                                .xSync = target_sync_or_lock,
-                                                .xFileSize = target_size,
-                                                .xLock = target_sync_or_lock,
-                                                .xUnlock = target_sync_or_lock,
-                                                .xCheckReservedLock = target_is_reserved,
-                                                .xFileControl = target_control,
-                                                .xSectorSize = target_sector_bytes,
-                                                .xDeviceCharacteristics = target_nothing };
-    (void)vfs, (void)name;
-    f->pMethods = flags & SQLITE_OPEN_MAIN_DB ? &methods : NULL;
-    if (ret_flags) *ret_flags = flags;
-    return f->pMethods ? SQLITE_OK : SQLITE_CANTOPEN;
-}
-
-/* It has no side files, whatever the directory has under its name. */
-static int target_access(sqlite3_vfs *vfs, const char *name, int flags, int *ret)
-{
-    (void)vfs, (void)name, (void)flags;
-    *ret = false;
-    return SQLITE_OK;
-}
-
-static int open_target(int fd, sqlite3 **ret)
-{
-    static sqlite3_vfs vfs;
-    vfs = *sqlite3_vfs_find(NULL);
-    vfs.zName = TARGET_VFS;
-    vfs.xOpen = target_open;
-    vfs.xAccess = target_access;
-    target_fd = fd;
-
-    int code = sqlite3_vfs_register(&vfs, false);
-    if (code == SQLITE_OK) code = sqlite3_open_v2(TARGET_VFS, ret, SQLITE_OPEN_READWRITE, TARGET_VFS);
-    return code == SQLITE_OK ? sqlite3_exec(*ret, "pragma journal_mode = off", NULL, NULL, NULL) : code;
+    return memcmp(read_side_header(fd).bytes, before->bytes, sizeof(before->bytes)) == 0;
 }
 
 /* ---------------- a database in use ---------------- */
 
-/* SQLite may create side files, which the task must be able to write. The owner may lack access to the directories
- * above, and have this one through its group. */
-static bool become_owner(const char *directory, const struct stat *file)
+static const char CHANGED[] = "it keeps changing although it is locked";
+
+/* Returns the error, which may be CHANGED, or NULL. */
+static const char *copy_and_roll_back(const struct source *s, int target)
 {
-    struct stat st;
-    if (chdir(directory) != 0 || stat(".", &st) != 0) return false;
-    if (geteuid() != 0) return true;
-    return chroot(".") == 0 && setgroups(1, &st.st_gid) == 0 && setgid(file->st_gid) == 0 && setuid(file->st_uid) == 0;
+    if (!empty_file(target) || !copy_bytes(s->files.database, target)) return strerror(errno);
+
+    struct side_header journal = read_side_header(s->files.journal);
+    const char *error = sqlite_roll_back(s->files.journal, &s->st, target);
+    return has_side_header(s->files.journal, &journal) ? error : CHANGED;
 }
 
-/* Runs in a process of its own. Returns SQLite's result. */
-static int back_up(const char *path, const struct stat *file, int fd)
+/* The locks do not prove that the copy is of one moment: a process loses its own when it closes any descriptor of the
+ * file, and then writes on. So this checks that what it has read did not change. Returns the error, which may be
+ * CHANGED, or NULL. */
+static const char *copy_once(const struct source *s, int target)
 {
-    char directory[PATH_MAX], name[PATH_MAX];
-    (void)snprintf(directory, sizeof(directory), "%s", path);
-    (void)snprintf(name, sizeof(name), ".%s", strrchr(path, '/'));
-    if (!become_owner(dirname(directory), file)) return SQLITE_PERM;
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (!empty_file(target)) return strerror(errno);
 
-    /* Only a writer can roll back what a crash has left. */
-    sqlite3 *source = NULL, *target = NULL;
-    int code = sqlite3_open_v2(name, &source, SQLITE_OPEN_READWRITE, NULL);
-    if (code == SQLITE_OK) code = sqlite3_busy_timeout(source, BUSY_MS);
-    if (code == SQLITE_OK) code = open_target(fd, &target);
+    struct side_header log = read_side_header(s->files.log);
+    const char *error = sqlite_back_up(&s->files, &s->st, target);
+    if (error == SQLITE_NEEDS_ROLLBACK) error = copy_and_roll_back(s, target);
 
-    /* Copy all pages in one step, since each write between two steps would start the backup again. */
-    sqlite3_backup *backup = code == SQLITE_OK ? sqlite3_backup_init(target, "main", source, "main") : NULL;
-    if (code == SQLITE_OK) code = backup ? sqlite3_backup_step(backup, -1) : sqlite3_errcode(target);
-    (void)sqlite3_backup_finish(backup);
-    (void)sqlite3_close(source);
-    (void)sqlite3_close(target);
-    return code;
+    if (!is_unchanged(s->files.database, &s->st) || !has_side_header(s->files.log, &log)) return CHANGED;
+    return error;
 }
 
 /* Returns the error, or NULL. */
-static const char *copy_in_use(const char *path, const struct stat *file, int target)
+static const char *copy_in_use(const char *path, int target)
 {
-    pid_t pid = ftruncate(target, 0) == 0 ? fork() : -1;
-    if (pid < 0) return strerror(errno);
-    if (pid == 0) _exit(back_up(path, file, target));
+    struct source source = NO_SOURCE;
+    const char *error = CHANGED;
+    for (int attempt = 0; attempt < MAX_ATTEMPTS && error == CHANGED; attempt++) {
+        /* Stay locked between attempts. A writer can then create its log, and start it again, only once. */
+        struct source previous = source;
+        source = NO_SOURCE;
+        error = open_source(path, &source);
+        close_source(&previous);
 
-    int status = 0;
-    if (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) != pid || !WIFEXITED(status)) return "its process was killed";
-    return WEXITSTATUS(status) == SQLITE_DONE ? NULL : sqlite3_errstr(WEXITSTATUS(status));
+        if (!error) error = is_replaced(path, &source) ? CHANGED : copy_once(&source, target);
+    }
+    close_source(&source);
+    return error;
 }
 
 /* ---------------- either ---------------- */
@@ -271,7 +263,7 @@ int sqlite_copy(const char *path, struct copy_result *r)
     else if (!disk_has_room(".", st.st_size))
         error = DUMP_NO_SPACE;
     else if (!copy_if_idle(path, source, &st, target))
-        error = copy_in_use(path, &st, target);
+        error = copy_in_use(path, target);
     if (source >= 0) close(source);
     if (!error) return target;
 

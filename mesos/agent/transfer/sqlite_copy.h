@@ -1,4 +1,5 @@
-/* A consistent copy of an SQLite database that a task may be writing. Paths are below the working directory. */
+/* A consistent copy of an SQLite database that a task may be writing. It opens the task's files only for reading, and
+ * creates none beside them. Paths are below the working directory. */
 #ifndef AURORA_MESOS_AGENT_TRANSFER_SQLITE_COPY_H
 #define AURORA_MESOS_AGENT_TRANSFER_SQLITE_COPY_H
 

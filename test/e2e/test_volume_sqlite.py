@@ -1,0 +1,177 @@
+"""A live copy of SQLite databases, in each state that a job can leave them in. It changes none of the job's files."""
+import contextlib
+import os
+import sqlite3
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+from tiers import extended
+from transfers import TransferCase, service, tree
+
+TIER = "ci"
+
+# Stands for the job: it runs each line of its input, with the database "db" of its directory.
+PROGRAM = """
+import os, sqlite3, sys, time
+
+def connect(*pragmas):
+    global db
+    db = sqlite3.connect("db", timeout=60, isolation_level=None)
+    for pragma in ("cache_size = 5", *pragmas):
+        db.execute(f"pragma {pragma}")
+    db.execute("create table if not exists orders (state, note)")
+
+def order(n):
+    for _ in range(n):
+        db.execute("insert into orders values ('confirmed', randomblob(9000))")
+
+def leave_unfinished():
+    "The small cache makes SQLite write these pages before the commit."
+    db.execute("begin")
+    db.execute("update orders set state = 'unfinished', note = randomblob(9000)")
+
+def lose_locks(*names):
+    for name in names:
+        open(name).close()
+
+def churn(*pragmas, reconnects=False):
+    "Each transaction changes all rows alike."
+    while True:
+        db.execute("update orders set state = ?, note = randomblob(9000)", [time.time()])
+        if reconnects:
+            db.close()
+            time.sleep(0.02)
+            connect(*pragmas)
+        time.sleep(0.02)
+
+for line in sys.stdin:
+    exec(line)
+    print("done", flush=True)
+"""
+WAL = "connect('journal_mode = wal'); order(20)"
+ROLLBACK = "connect(); order(20)"
+CRASH = "; os._exit(0)"
+
+# What the job has done, and the files that it has then. Each has confirmed 20 orders.
+CRASHED = {
+    "hot-journal": (f"{ROLLBACK}; leave_unfinished()", "db db-journal"),
+    "hot-journal-without-sync": ("connect('synchronous = off'); order(20); leave_unfinished()", "db db-journal"),
+    "log": (f"{WAL}; leave_unfinished()", "db db-shm db-wal"),
+    "log-without-index": (f"{WAL}; os.unlink('db-shm')", "db db-wal"),
+}
+RUNNING = {
+    "log-in-use": (f"{WAL}; leave_unfinished()", "db db-shm db-wal"),
+    "empty-log": (f"{WAL}; db.execute('pragma wal_checkpoint(truncate)')", "db db-shm db-wal"),
+    "no-log": (f"{WAL}; db.close(); os.utime('db'); db = sqlite3.connect('db', isolation_level=None)", "db"),
+    "log-without-database-lock": (f"{WAL}; lose_locks('db')", "db db-shm db-wal"),
+    "log-without-any-lock": (f"{WAL}; lose_locks('db', 'db-shm')", "db db-shm db-wal"),
+    "exclusive-log-without-lock": ("connect('locking_mode = exclusive', 'journal_mode = wal'); order(20); "
+                                   "lose_locks('db')", "db db-wal"),
+    "journal-without-lock": (f"{ROLLBACK}; leave_unfinished(); lose_locks('db')", "db db-journal"),
+    "persistent-journal": ("connect('journal_mode = persist'); order(20)", "db db-journal"),
+}
+
+
+def query(path: Path, sql: str) -> list[tuple[object, ...]]:
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        return db.execute(sql).fetchall()
+
+
+class SqliteTest(TransferCase):
+    def setUp(self) -> None:
+        self.prepare(agents=1).start()
+        self.aurora("job run @db", service(size=200))
+        self.volume, self.copy = self.files("db"), Path(self.c.dir, "copy")
+
+    def start_job(self, name: str, line: str) -> subprocess.Popen[str]:
+        (self.volume / name).mkdir()
+        job = self.enterContext(subprocess.Popen([sys.executable, "-c", PROGRAM], cwd=self.volume / name, text=True,
+                                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=1))
+        self.addCleanup(job.kill)
+        self.tell(job, line)
+        return job
+
+    def tell(self, job: subprocess.Popen[str], line: str) -> str:
+        """Returns the job's next line of output, or nothing if it has exited."""
+        assert job.stdin and job.stdout
+        job.stdin.write(line + "\n")
+        return job.stdout.readline()
+
+    def export(self) -> None:
+        self.aurora("volume export --live @db/0 db.tar")
+        subprocess.run("rm -rf copy; mkdir copy; tar -xf db.tar -C copy", shell=True, cwd=self.c.dir, check=True)
+
+    def assert_orders(self, name: str, n: int) -> None:
+        self.assertEqual(os.listdir(self.copy / name), ["db"])
+        self.assertEqual(query(self.copy / name / "db", "pragma integrity_check"), [("ok",)])
+        self.assertEqual(query(self.copy / name / "db", "select state, count(*) from orders group by 1"),
+                         [("confirmed", n)])
+
+    def test_a_copy_has_each_commit_and_changes_nothing(self) -> None:
+        for name, (line, _) in CRASHED.items():
+            self.start_job(name, line + CRASH).wait()
+        jobs = {name: self.start_job(name, line) for name, (line, _) in RUNNING.items()}
+        before = {name: tree(self.volume / name) for name in CRASHED | RUNNING}
+        self.assertEqual({name: " ".join(sorted(files)) for name, files in before.items()},
+                         {name: files for name, (_, files) in (CRASHED | RUNNING).items()})
+
+        # A time ahead of the clock keeps the file from counting as idle, however slow this machine is.
+        os.utime(self.volume / "no-log/db", (0, 2 ** 31 - 1))
+        before["no-log"] = tree(self.volume / "no-log")
+
+        self.export()
+        for name, files in before.items():
+            with self.subTest(name):
+                self.assertEqual(tree(self.volume / name), files)
+                self.assert_orders(name, 20)
+
+        for job in jobs.values():
+            self.assertEqual(self.tell(job, "db.rollback(); order(10)"), "done\n")
+        self.export()
+        for name in jobs:
+            with self.subTest(name, copy=2):
+                self.assert_orders(name, 30)
+
+    @extended
+    def test_a_crash_in_a_transaction_over_two_databases_is_rolled_back(self) -> None:
+        self.start_job("site", f"{ROLLBACK}; leave_unfinished(){CRASH}").wait()
+
+        # The last record of such a journal names the super-journal, by its path in the container.
+        journal, name = self.volume / "site/db-journal", b"/data/site/db-mj0123459AB"
+        magic, lock_page = journal.read_bytes()[:8], 0x40000000 // 4096 + 1
+        with journal.open("ab") as f:
+            f.write(lock_page.to_bytes(4) + name + len(name).to_bytes(4) + sum(name).to_bytes(4) + magic)
+        before = tree(self.volume / "site")
+
+        self.export()
+        self.assertEqual(tree(self.volume / "site"), before)
+        self.assert_orders("site", 20)
+
+    @extended
+    def test_a_copy_is_of_one_moment_while_the_job_writes(self) -> None:
+        writers = {
+            "connection-for-each-request": f"{WAL}; order(200); print(flush=True); churn(reconnects=True)",
+            "log-without-any-lock": f"{WAL}; order(200); lose_locks('db', 'db-shm'); print(flush=True); churn()",
+            "journal-without-sync": "connect('synchronous = off', 'journal_mode = truncate'); order(200); "
+                                    "print(flush=True); churn()",
+        }
+        jobs = [self.start_job(name, line) for name, line in writers.items()]
+        for _ in range(int(os.environ.get("EXPORTS", "5"))):
+            self.export()
+            for name in writers:
+                with self.subTest(name):
+                    self.assertEqual(query(self.copy / name / "db", "pragma integrity_check"), [("ok",)])
+                    self.assertEqual(query(self.copy / name / "db", "select count(distinct state) from orders"), [(1,)])
+        self.assertEqual([job.poll() for job in jobs], [None] * len(jobs))
+
+    @extended
+    def test_a_copy_fails_if_a_writer_never_takes_a_lock(self) -> None:
+        self.start_job("site", "connect('locking_mode = exclusive', 'synchronous = off'); order(20); lose_locks('db'); "
+                               "print(flush=True); exec('while True: db.execute(\"update orders set state = random()\")')")
+        self.assertIn("./site/db: it keeps changing", self.aurora("volume export --live @db/0 db.tar", status=4))
+
+
+if __name__ == "__main__":
+    unittest.main()
