@@ -98,6 +98,7 @@ module_obj = $(patsubst %.c,$(OBJ)/%.o,$(call module_src,$(1))) $(patsubst $(GEN
 
 PROGRAMS := $(B)/aurora-scheduler $(B)/mesos-local $(B)/aurora $(B)/aurora_admin $(B)/aurora-output $(B)/aurora-volume \
     $(B)/aurora-edge $(B)/aurora-names $(B)/aurora-setup $(B)/aurora-addresses
+MESOS_SHARE := build/share/mesos
 UNIT_SRC := $(wildcard test/unit/*/*.c)
 # test/unit/core/store.c becomes the program core_store.
 unit_name = $(subst /,_,$(patsubst test/unit/%.c,%,$(1)))
@@ -123,7 +124,7 @@ TESTLIB := $(B)/libtest.a
 .PHONY: all reference run run-ha demo test test-mesos test-aurora stress-tests asan tsan sim fuzz fuzz-build bench tidy format check-layers install dist deb test-package version tag clean help deps deps-ha deps-quick deps-test deps-deb deps-bench unit check
 .DEFAULT_GOAL := all
 
-all: $(PROGRAMS) ## build the programs into build/
+all: $(PROGRAMS) $(MESOS_SHARE)/start ## build the programs into build/
 
 # ---- generated sources ----
 $(GEN)/libraries-found:
@@ -143,7 +144,7 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 
 # Each script NAME.sh becomes the string SCRIPT_NAME.
 $(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*) $(call files_below,mesos/local/agent,*.sh) \
-    admin/client/task/enter_container.sh admin/packaging/mesos/image_volumes.sh admin/packaging/mesos/guarded_pull.sh
+    admin/client/task/enter_container.sh mesos/agent/scripts/image_volumes.sh mesos/agent/scripts/guarded_pull.sh
 	@mkdir -p $(@D)
 	@for script in $(filter %.sh,$^); do \
 	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; \
@@ -233,6 +234,11 @@ $(B)/python/pystachio: $(EVALUATOR)/requirements.txt
 	    echo "warning: pip could not install pystachio, which .aurora job files need; see $(B)/pip.log" >&2
 $(B)/aurora_admin: $(B)/aurora
 	@ln -sf aurora $@
+# The directory that is installed as share/aurora-mesos. The scripts look for their settings beside themselves, so tests run them here.
+MESOS_COMMANDS := $(addprefix mesos/agent/scripts/,start make-bundles zookeeper)
+MESOS_FILES := $(wildcard mesos/agent/scripts/*.sh $(addprefix admin/packaging/,mesos/*.flags mesos/*.json mesos/*.conf zookeeper/*)) VERSION
+$(MESOS_SHARE)/start: $(MESOS_COMMANDS) $(MESOS_FILES)
+	@rm -rf $(@D) && install -Dm644 -t $(@D) $(MESOS_FILES) && install -m755 -t $(@D) $(MESOS_COMMANDS)
 
 # ---- tests: a unit test is linked with the modules that the module in its path may use ----
 $(TESTLIB): $(TESTLIB_SRC:%.c=$(OBJ)/%.o)

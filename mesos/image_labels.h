@@ -9,7 +9,7 @@
 /* A task with this label asks mesos-local not to pull its image. */
 #define LABEL_NEVER_PULLS "org.apache.aurora.never_pulls"
 /* The label of a container with its image's NAME@DIGEST in each registry, separated by spaces. mesos-local and
- * admin/packaging/mesos/docker-wrapper.sh set it. */
+ * mesos/agent/scripts/docker-wrapper.sh set it. */
 #define LABEL_DIGESTS "org.apache.aurora.digests"
 
 #endif

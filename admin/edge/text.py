@@ -1,4 +1,4 @@
-"""Turns an operator's file into text, for the edge and aurora-setup. admin/packaging/mesos/text.sh does the same."""
+"""Turns an operator's file into text, for the edge and aurora-setup. mesos/agent/scripts/text.sh does the same."""
 import codecs
 
 # The mark of UTF-32 may begin like that of UTF-16, and so comes first.

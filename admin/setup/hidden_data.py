@@ -1,6 +1,6 @@
 """Finds the containers that an older version has started with their files in Docker's anonymous volumes.
 
-admin/packaging/mesos/image_volumes.sh moves those files when the container ends. This only tells the operator, also
+mesos/agent/scripts/image_volumes.sh moves those files when the container ends. This only tells the operator, also
 in a dry run, when no program of this version runs yet."""
 import json
 import re

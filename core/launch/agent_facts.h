@@ -37,7 +37,7 @@ enum agent_setting {
     NEED_RESOLVER = 1 << 22,
     NEED_OWN_ADDRESS = 1 << 23,       /* not the loopback */
     NEED_SCHEDULER_ADDRESS = 1 << 24, /* the URLs of files do not name the loopback of another machine */
-    NEED_HELPERS = 1 << 25,           /* admin/packaging/mesos/helpers.sh */
+    NEED_HELPERS = 1 << 25,           /* mesos/agent/scripts/helpers.sh */
 };
 
 #define NEED_CONTROLLERS (NEED_CPU_CONTROLLER | NEED_MEMORY_CONTROLLER)

@@ -10,7 +10,7 @@
 #define OPTION_DATA_MOUNT "aurora.data.mount"
 /* Where the volume appears in the sandbox. */
 #define DATA_DIRECTORY "data"
-/* In a volume: the VOLUMEs of the image that no mount covers (admin/packaging/mesos/image_volumes.sh). */
+/* In a volume: the VOLUMEs of the image that no mount covers (mesos/agent/scripts/image_volumes.sh). */
 #define IMAGE_VOLUMES_DIRECTORY ".aurora-rescued"
 /* In that: a list for each VOLUME in which an image has files. */
 #define IMAGE_FILES_DIRECTORY IMAGE_VOLUMES_DIRECTORY "/.image-files"

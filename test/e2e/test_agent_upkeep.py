@@ -1,4 +1,4 @@
-"""What keeps an agent working for months (admin/packaging/mesos): wrappers, rules in the firewall, Docker's images.
+"""What keeps an agent working for months (mesos/agent/scripts): wrappers, rules in the firewall, Docker's images.
 
 Mesos is a stub here. test_agent_year runs the same settings with a real one.
 """

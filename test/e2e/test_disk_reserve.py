@@ -92,7 +92,7 @@ class ReserveTest(TaskClientTest):
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class PullTest(unittest.TestCase):
     def pull(self, disk: Path, command: str) -> subprocess.CompletedProcess[str]:
-        script = f'. {ROOT}/admin/packaging/mesos/guarded_pull.sh; guarded_pull {disk} sh -c "$1"'
+        script = f'. {ROOT}/mesos/agent/scripts/guarded_pull.sh; guarded_pull {disk} sh -c "$1"'
         return subprocess.run(["sh", "-c", script, "sh", command], capture_output=True, text=True, check=False,
                               timeout=DEADLINE_S)
 

@@ -1,4 +1,4 @@
-"""The settings and units for Mesos (admin/packaging/mesos), with programs that only print their flags.
+"""The settings and units for Mesos (admin/packaging/mesos), and `start`, with programs that only print their flags.
 
 test_first_cluster runs them with a real Mesos.
 """
@@ -14,11 +14,11 @@ from pathlib import Path
 from cluster import wait_until
 from machines import Machines, installed
 from tiers import in_ci
-from tree import ROOT, make
+from tree import MESOS_SHARE, ROOT, make
 
 TIER = "full"
 
-START = f"{ROOT}/admin/packaging/mesos/start"
+START = f"{MESOS_SHARE}/start"
 JOINED = "MASTER=10.0.0.1:5050\nIP=10.0.0.4\n"
 FORK = '#!/bin/sh\n[ "$1" != --help ] || exec echo container_exec\nprintf "%s\\n" "$@" "tls=$LIBPROCESS_SSL_ENABLED"\n'
 APACHE = FORK.replace("container_exec", "agent_subsystems")

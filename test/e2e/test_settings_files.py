@@ -9,7 +9,7 @@ from pathlib import Path
 
 from cluster import Cluster, wait_until
 from stored import encode, read_backup
-from tree import ROOT
+from tree import MESOS_SHARE, ROOT
 
 BASIC = "-http_authentication_mechanism=BASIC"
 KEY = {"role": "www", "environment": "prod", "name": "web"}
@@ -164,7 +164,7 @@ EXTRA_SCHEDULER_ARGS="-x -y"
         script = script.replace("/etc/default", self.c.dir).replace("/usr/local/sbin/aurora-scheduler", "printf '%s|'")
         for self.encoding in "utf-8-sig", "utf-16":
             self.write("aurora-scheduler", text)
-            done = run("bash", "-c", script, f"{ROOT}/admin/packaging/mesos/start")  # text.sh is beside that
+            done = run("bash", "-c", script, f"{MESOS_SHARE}/start")  # text.sh is beside that
             self.assertEqual(
                 done.stdout + done.stderr,
                 "-zk_endpoints=a:1,b:2|-thermos_executor_flags=--a --b|-cluster_name=a b|-x|-y|",

@@ -18,7 +18,7 @@ from one_server import OUTSIDE, RESTIC_ENV, RESTIC_PASSWORD, SERVER, SERVER_V6, 
 from releases import RELEASES, build_release
 from test_docs import steps
 from tiers import extended
-from tree import ROOT
+from tree import MESOS_SHARE, ROOT
 
 sys.path.insert(0, f"{ROOT}/admin")
 from setup import credentials, machine, mesos_add_agent, receivers, settings, versions  # noqa: E402
@@ -413,7 +413,7 @@ class FilesTest(unittest.TestCase):
         for old, new in (("/etc/default", self.path.parent), ("/etc/aurora-setup", self.own),
                          ("/usr/local/sbin/aurora-scheduler", r"printf '%s\n'")):
             script = script.replace(old, str(new))
-        return self.machine.run("bash", "-c", script, f"{ROOT}/admin/packaging/mesos/start").splitlines()
+        return self.machine.run("bash", "-c", script, f"{MESOS_SHARE}/start").splitlines()
 
     def test_of_an_option_and_an_edit_the_later_one_counts(self) -> None:
         for encoding, flags in ("utf-8-sig", '"-a=1 -aa=1"'), ("utf-16", "(-aa=1 -a=1)"):
@@ -434,7 +434,7 @@ class FilesTest(unittest.TestCase):
 
     def test_an_option_replaces_a_default_of_the_start_script_for_mesos(self) -> None:
         self.enterContext(mock.patch.object(settings, "MESOS_SETTINGS", str(self.path)))
-        scripts = shutil.copytree(f"{ROOT}/admin/packaging/mesos", self.path.with_name("scripts"))
+        scripts = shutil.copytree(MESOS_SHARE, self.path.with_name("scripts"))
         start, master = scripts / "start", scripts / "mesos-master"
         entries = self.own / self.path.name
         start.write_text(start.read_text().replace("/etc/aurora-setup/aurora-mesos", str(entries)))

@@ -11,12 +11,12 @@ import subprocess
 from pathlib import Path
 
 from cluster import Master, Process, free_port
-from tree import ROOT
+from tree import MESOS_SHARE
 
 RESOURCES = "cpus:4;mem:4096;disk:10000"
 PORTS_PER_AGENT = 100
 ROLES = ("root", "www", "www-data", "nobody")
-START = f"{ROOT}/admin/packaging/mesos/start"
+START = f"{MESOS_SHARE}/start"
 AGENT_IP = "10.76.0.1"  # of container_agents.py: tasks in a network of their own cannot reach the loopback
 NEED_ROOT = ("--isolation", "--enforce_container_disk_quota", "--image_providers", "--containerizers",
              "--agent_subsystems", "--network_cni_config_dir", "--network_cni_plugins_dir", "--default_container_dns",

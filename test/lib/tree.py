@@ -4,6 +4,8 @@ import os
 import subprocess
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
+# The scripts and settings of a Mesos machine, which `make` puts together as they are installed.
+MESOS_SHARE = f"{ROOT}/build/share/mesos"
 
 
 def make(*args, cwd=ROOT, **env):

@@ -25,7 +25,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-/* Where a locked agent has the CAs of its cluster: admin/packaging/mesos/bundle.sh. */
+/* Where a locked agent has the CAs of its cluster: mesos/agent/scripts/bundle.sh. */
 #define CLUSTER_CAS "/run/aurora-mesos-agent/trusted.pem"
 
 enum { REQUEST_SECONDS = 30, POLL_US = 20000, POLLS_PER_PING = 50 };
@@ -64,7 +64,7 @@ static const char *find_source(struct arena *a)
     return path;
 }
 
-/* See begin_waiting in admin/packaging/mesos/image_volumes.sh. */
+/* See begin_waiting in mesos/agent/scripts/image_volumes.sh. */
 static void take_in_waiting_files(const char *directory, struct arena *a)
 {
     const char *room = arena_textf(a, "%s/../../../.aurora-waiting/%s", directory, getenv(TRANSFER_VOLUME));

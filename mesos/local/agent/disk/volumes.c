@@ -255,7 +255,7 @@ static bool make_volume(char *path)
     return path_make_directory(path) && chmod(path, NEW_MODE) == 0;
 }
 
-/* A Docker task keeps the owner that its image has given the volume, as under admin/packaging/mesos/docker-wrapper.sh.
+/* A Docker task keeps the owner that its image has given the volume, as under mesos/agent/scripts/docker-wrapper.sh.
  * With `data.mounts`, the scheduler's check has just taken the volume back. */
 static bool keeps_owner(const struct run *run, const char *path)
 {
