@@ -137,6 +137,9 @@ bool transfer_await_lock(struct sched *s, struct operation *op);
 bool transfer_displaces(const struct api_volume_transfer *api, const struct listed_transfer *other);
 /* To be called before the switch to the target, which may have older data: runs_undo_since(). */
 void transfer_undo_migrations(struct sched *s, struct transfer *t, const struct api_persistent_volume *target);
+
+/* ---- rehearsal_room.c ---- */
+
 /* What needs the room of this rehearsal, in the step's scratch memory; unset: nothing. */
 struct str rehearsal_room_wanted_by(struct sched *s, const struct transfer *rehearsal);
 /* Whether a rehearsal still has tasks on the agent. */
