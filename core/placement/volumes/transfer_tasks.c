@@ -33,7 +33,7 @@ static bool has_room_for_task(const struct sched *s, struct held_offer *o, const
 /* ---------------- choosing an agent ---------------- */
 
 struct copy_search {
-    const struct copy_wish *wish;
+    const struct copy_target *target;
     struct fit_question question; /* only with a config */
     struct request request;
     struct aggregate siblings;
@@ -59,27 +59,27 @@ static void count_siblings(const struct sched *s, const struct api_persistent_vo
     }
 }
 
-static void begin_search(struct sched *s, const struct copy_wish *w, struct copy_search *search)
+static void begin_search(struct sched *s, const struct copy_target *target, struct copy_search *search)
 {
-    *search = (struct copy_search){ .wish = w };
-    if (!w->config) return;
+    *search = (struct copy_search){ .target = target };
+    if (!target->config) return;
 
-    request_init(&search->request, w->config->api, &s->config);
-    search->request.total[RES_DISK_MB] += w->volume.size_mb * MILLI;
+    request_init(&search->request, target->config->api, &s->config);
+    search->request.total[RES_DISK_MB] += target->volume.size_mb * MILLI;
     struct fit_question *q = &search->question;
-    *q = fit_question_for(s, w->config, w->volume.instance);
+    *q = fit_question_for(s, target->config, target->volume.instance);
     q->horizon = FIT_OFFERED;
     q->force = TAKES_VACATED;
     q->may_preempt = false;
     q->request = &search->request;
-    q->new_volume = w->volume.size_mb * MILLI;
+    q->new_volume = target->volume.size_mb * MILLI;
     q->siblings = &search->siblings;
-    count_siblings(s, &w->volume, w->config->api, &search->siblings);
+    count_siblings(s, &target->volume, target->config->api, &search->siblings);
 }
 
-static bool instance_runs_on(const struct sched *s, const struct copy_wish *w, const struct held_offer *o)
+static bool instance_runs_on(const struct sched *s, const struct copy_target *target, const struct held_offer *o)
 {
-    const struct task *t = store_instance(s->store, w->volume.job, w->volume.instance);
+    const struct task *t = store_instance(s->store, target->volume.job, target->volume.instance);
     return t && str_eq(t->slave_id, o->offer.agent_id);
 }
 
@@ -100,25 +100,25 @@ static bool is_fit_for_data(const struct sched *s, const struct held_offer *o)
 
 static bool agent_suits(struct sched *s, const struct copy_search *search, struct held_offer *o, struct buf *why)
 {
-    const struct copy_wish *w = search->wish;
+    const struct copy_target *target = search->target;
     buf_reset(why);
     buf_addf(why, "%.*s: ", STR_ARG(o->offer.hostname));
-    if (!has_room_for_task(s, o, &w->volume, search->request.revocable)) return unsuited(why, "no memory is free");
-    if (!disk_for_volume(&o->bag, w->volume.size_mb * MILLI)) return unsuited(why, "Insufficient: disk");
+    if (!has_room_for_task(s, o, &target->volume, search->request.revocable)) return unsuited(why, "no memory is free");
+    if (!disk_for_volume(&o->bag, target->volume.size_mb * MILLI)) return unsuited(why, "Insufficient: disk");
 
-    if (!w->config) {
-        bool is_open = filter_host(offer_host(s, o), &(struct api_task_config){ .job = w->volume.job });
+    if (!target->config) {
+        bool is_open = filter_host(offer_host(s, o), &(struct api_task_config){ .job = target->volume.job });
         return (is_open && is_fit_for_data(s, o)) || unsuited(why, "it is dedicated, suspect or in maintenance");
     }
 
     const struct api_persistent_volume *v = store_first_volume(s->store, VOLUMES_OF_HOST, o->offer.hostname);
-    for (; v && config_fixed_ports(w->config); v = store_next_volume(s->store, VOLUMES_OF_HOST, v))
-        if (str_eq(v->agent_id, o->offer.agent_id) && pins_sibling(s, v, &w->volume))
+    for (; v && config_fixed_ports(target->config); v = store_next_volume(s->store, VOLUMES_OF_HOST, v))
+        if (str_eq(v->agent_id, o->offer.agent_id) && pins_sibling(s, v, &target->volume))
             return unsuited(why, "another instance needs the job's ports there");
 
     /* No offer has the ports of the instance's present task. */
     struct fit_question q = search->question;
-    if (instance_runs_on(s, w, o)) q.horizon = FIT_DUE;
+    if (instance_runs_on(s, target, o)) q.horizon = FIT_DUE;
 
     struct fit_answer answer;
     bool fits = fit_on_agent(s, &q, offer_agent(s, o), &answer) == FIT_YES;
@@ -127,19 +127,20 @@ static bool agent_suits(struct sched *s, const struct copy_search *search, struc
     q.horizon = FIT_DUE;
     if (fits && (!o->bookings || fit_on_agent(s, &q, offer_agent(s, o), &answer) == FIT_YES)) return true;
     fit_write_obstacle(s, &answer, why);
-    if (w->host.p && !filter_host(offer_host(s, o), w->config->api))
+    if (target->host.p && !filter_host(offer_host(s, o), target->config->api))
         buf_adds(why, "; deploy a \"where\" that allows this host, and move while the update waits");
     return false;
 }
 
 static struct held_offer *search_agents(struct sched *s, const struct copy_search *search, struct buf *why)
 {
-    const struct copy_wish *w = search->wish;
-    const struct api_persistent_volume *present = store_instance_volume(s->store, w->volume.job, w->volume.instance);
+    const struct copy_target *target = search->target;
+    const struct api_persistent_volume *present =
+        store_instance_volume(s->store, target->volume.job, target->volume.instance);
     if (present && present->lost) present = NULL;
     struct held_offer *own = present ? data_agent(s, present) : NULL;
-    if (present && !w->leaves_agent) {
-        if (w->awaits_own_offer && !(own && own->is_held)) return NULL;
+    if (present && !target->leaves_agent) {
+        if (target->awaits_own_offer && !(own && own->is_held)) return NULL;
         if (own && agent_suits(s, search, own, why)) return own;
     }
 
@@ -149,18 +150,18 @@ static struct held_offer *search_agents(struct sched *s, const struct copy_searc
     for (uint32_t i = 0, cost = 0; i < n && cost < SEARCH_COST; i++) {
         struct held_offer *o = offers_at(all, (first + i) % n);
         if (!o || o == own) continue;
-        if (w->host.p ? !str_eq(w->host, o->offer.hostname) : !is_fit_for_data(s, o)) continue;
+        if (target->host.p ? !str_eq(target->host, o->offer.hostname) : !is_fit_for_data(s, o)) continue;
 
         if (agent_suits(s, search, o, why)) return o;
-        cost += 1 + (w->config ? filter_cost(w->config->api) : 0);
+        cost += 1 + (target->config ? filter_cost(target->config->api) : 0);
     }
     return NULL;
 }
 
-const struct offer *copy_find_agent(struct sched *s, const struct copy_wish *w, struct buf *why)
+const struct offer *copy_find_agent(struct sched *s, const struct copy_target *target, struct buf *why)
 {
     struct copy_search search;
-    begin_search(s, w, &search);
+    begin_search(s, target, &search);
     buf_adds(why, "the candidates are down, full or in maintenance, or there are none");
     const struct held_offer *o = search_agents(s, &search, why);
     aggregate_release(&search.siblings);
@@ -169,9 +170,9 @@ const struct offer *copy_find_agent(struct sched *s, const struct copy_wish *w, 
 
 bool spare_has_room(struct sched *s, const struct api_persistent_volume *v, const struct task *t, struct buf *why)
 {
-    struct copy_wish w = { .volume = { .job = v->job, .instance = v->instance }, .config = t->config };
+    struct copy_target target = { .volume = { .job = v->job, .instance = v->instance }, .config = t->config };
     struct copy_search search;
-    begin_search(s, &w, &search);
+    begin_search(s, &target, &search);
     search.question.horizon = FIT_SETTLED;
 
     /* The spare grows before the launch. */
@@ -264,26 +265,27 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
     offer_accept(s, o, op, 1);
 }
 
-static struct volume_operation *begin_creation(struct sched *s, const struct copy_wish *w, struct held_offer *o)
+static struct volume_operation *begin_creation(struct sched *s, const struct copy_target *target, struct held_offer *o)
 {
     assert(o);
-    if (!store_volume(s->store, w->volume.id)) volume_begin_copy(s, w->volume, w->config, &o->offer, w->is_for_dump);
-    struct volume_operation *creation = data_take_disk(s, &w->volume, o);
+    if (!store_volume(s->store, target->volume.id))
+        volume_begin_copy(s, target->volume, target->config, &o->offer, target->is_for_dump);
+    struct volume_operation *creation = data_take_disk(s, &target->volume, o);
     creation->volume.is_copy = true;
     return creation;
 }
 
-void copy_launch_receiver(struct sched *s, struct operation *op, const struct copy_wish *w, const struct offer *offer,
-                          struct transfer_task task)
+void copy_launch_receiver(struct sched *s, struct operation *op, const struct copy_target *target,
+                          const struct offer *offer, struct transfer_task task)
 {
-    const struct api_persistent_volume *v = &w->volume;
+    const struct api_persistent_volume *v = &target->volume;
     struct held_offer *o = offer_of_agent(s, offer->agent_id);
-    struct volume_operation *creation = begin_creation(s, w, o);
+    struct volume_operation *creation = begin_creation(s, target, o);
 
     /* The receiver keeps room for the instance, unless that has its room there and may need it during the copy. */
     const struct hold *h = hold_of(s, v->job, v->instance);
-    bool has_room = instance_runs_on(s, w, o) || (h && str_eq(h->agent_id, o->offer.agent_id));
-    launch(s, op, o, creation, task, v, has_room ? NULL : w->config);
+    bool has_room = instance_runs_on(s, target, o) || (h && str_eq(h->agent_id, o->offer.agent_id));
+    launch(s, op, o, creation, task, v, has_room ? NULL : target->config);
 }
 
 const char *copy_launch_beside(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
@@ -300,19 +302,19 @@ const char *copy_launch_beside(struct sched *s, struct operation *op, const stru
     return NULL;
 }
 
-void copy_create_volume(struct sched *s, const struct copy_wish *w, const struct offer *offer)
+void copy_create_volume(struct sched *s, const struct copy_target *target, const struct offer *offer)
 {
     struct held_offer *o = offer_of_agent(s, offer->agent_id);
-    struct volume_operation *creation = begin_creation(s, w, o);
-    creation->opens = w->volume.for_docker;
+    struct volume_operation *creation = begin_creation(s, target, o);
+    creation->opens = target->volume.for_docker;
     offer_accept(s, o, creation, 1);
 }
 
-bool copy_repeat_creation(struct sched *s, const struct copy_wish *w)
+bool copy_repeat_creation(struct sched *s, const struct copy_target *target)
 {
-    struct held_offer *o = data_agent(s, store_volume(s->store, w->volume.id));
-    if (!o || !o->is_held || !disk_for_volume(&o->bag, w->volume.size_mb * MILLI)) return false;
-    copy_create_volume(s, w, &o->offer);
+    struct held_offer *o = data_agent(s, store_volume(s->store, target->volume.id));
+    if (!o || !o->is_held || !disk_for_volume(&o->bag, target->volume.size_mb * MILLI)) return false;
+    copy_create_volume(s, target, &o->offer);
     return true;
 }
 

@@ -13,8 +13,8 @@ struct held_offer;
 /* Completes "the agent ...". */
 #define COPY_LACKS_ROOM "is down, or has less than 32 MB of memory free; start it, or lower the \"ram\" of a job there"
 
-/* A further volume for an instance. */
-struct copy_wish {
+/* The further volume that an import or a move needs for an instance, and where it may be. */
+struct copy_target {
     struct api_persistent_volume volume; /* without a state and an agent */
     struct config *config;               /* of the instance; NULL: its job is gone, or no longer has `data` */
     struct str host;                     /* unset: any */
@@ -24,15 +24,15 @@ struct copy_wish {
 };
 
 /* The offer of an agent on which the volume and the instance fit. NULL, with one agent's obstacle in `why`: none. */
-const struct offer *copy_find_agent(struct sched *s, const struct copy_wish *w, struct buf *why);
+const struct offer *copy_find_agent(struct sched *s, const struct copy_target *target, struct buf *why);
 /* Creates the volume on that offer, and launches the task on it, as one of the operation's. Unless the instance runs on
  * that agent, the task takes all that the instance will need, and so keeps it from others. */
-void copy_launch_receiver(struct sched *s, struct operation *op, const struct copy_wish *w, const struct offer *offer,
-                          struct transfer_task task);
+void copy_launch_receiver(struct sched *s, struct operation *op, const struct copy_target *target,
+                          const struct offer *offer, struct transfer_task task);
 /* Creates the volume on that offer, and leaves it empty. */
-void copy_create_volume(struct sched *s, const struct copy_wish *w, const struct offer *offer);
+void copy_create_volume(struct sched *s, const struct copy_target *target, const struct offer *offer);
 /* Sends that request again, which Mesos may have dropped. Returns false if the agent's offer does not allow that. */
-bool copy_repeat_creation(struct sched *s, const struct copy_wish *w);
+bool copy_repeat_creation(struct sched *s, const struct copy_target *target);
 /* Launches a script on such a volume, as a task of the operation. copy_prepare_volume() must have returned NULL. */
 void copy_launch_script(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
                         struct str task_id, struct str script);

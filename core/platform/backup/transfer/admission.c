@@ -133,14 +133,15 @@ static struct api_persistent_volume describe_copy(const struct sched *s, const s
 /* `task` may be NULL. */
 static bool admit_copy(struct admission *q, const struct api_task_config *task)
 {
-    struct copy_wish *w = &q->order->wish;
-    if (task) w->config = store_intern_config(q->s->store, task);
-    if (task && !w->config) return REFUSE(q, "The job's configuration cannot be stored.");
-    w->volume = describe_copy(q->s, &q->order->api, w->config);
+    struct copy_target *target = &q->order->target;
+    if (task) target->config = store_intern_config(q->s->store, task);
+    if (task && !target->config) return REFUSE(q, "The job's configuration cannot be stored.");
+    target->volume = describe_copy(q->s, &q->order->api, target->config);
 
-    const char *obstacle = transfer_creation_obstacle(q->s, &w->volume);
-    if (obstacle) return REFUSE(q, "Cannot create a volume of %lld MB: %s.", (long long)w->volume.size_mb, obstacle);
-    const char *excess = transfer_size_obstacle(q->s, &q->order->api, w->volume.size_mb);
+    const char *obstacle = transfer_creation_obstacle(q->s, &target->volume);
+    if (obstacle)
+        return REFUSE(q, "Cannot create a volume of %lld MB: %s.", (long long)target->volume.size_mb, obstacle);
+    const char *excess = transfer_size_obstacle(q->s, &q->order->api, target->volume.size_mb);
     return !excess || REFUSE(q, "Cannot move the volume: %s.", excess);
 }
 
@@ -260,8 +261,8 @@ static bool admit_move(struct admission *q)
     if (undecided.p) return REFUSE(q, "%s.", undecided.p);
 
     q->order->api.source_id = v->id;
-    q->order->wish.leaves_agent = true;
-    if (host.n) q->order->wish.host = host;
+    q->order->target.leaves_agent = true;
+    if (host.n) q->order->target.host = host;
     return may_stop(q) && admit_copy(q, transfer_next_config(q->s, v->job, v->instance));
 }
 
@@ -368,7 +369,7 @@ bool transfer_is_possible(struct sched *s, const struct transfer_request *r, str
 {
     struct transfer_order order;
     bool is_admitted = transfer_admit(s, r, &order, ret);
-    config_unref(order.wish.config);
+    config_unref(order.target.config);
     return is_admitted;
 }
 
@@ -377,6 +378,6 @@ const struct api_volume_transfer *transfer_start(struct sched *s, const struct t
 {
     struct transfer_order order;
     const struct api_volume_transfer *t = transfer_admit(s, r, &order, ret) ? transfer_begin(s, &order) : NULL;
-    config_unref(order.wish.config);
+    config_unref(order.target.config);
     return t;
 }

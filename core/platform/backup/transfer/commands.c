@@ -55,8 +55,8 @@ static void respond_with(struct command *c, const struct api_volume_transfer *t)
 static void preview_copy(struct command *c, const struct transfer_order *order)
 {
     struct buf why = { 0 };
-    long long size_mb = order->wish.volume.size_mb;
-    const struct offer *o = copy_find_agent(c->s, &order->wish, &why);
+    long long size_mb = order->target.volume.size_mb;
+    const struct offer *o = copy_find_agent(c->s, &order->target, &why);
     bool restarts = transfer_writer(c->s, order->api.job, order->api.instance) != NULL;
     if (o && order->api.rehearsal)
         (void)command_is_dry(c, "load the dump into a scratch volume on %.*s.", STR_ARG(o->hostname));
@@ -134,7 +134,7 @@ const struct api_volume_transfer *transfer_start_for(struct command *c, const st
         t = transfer_begin(c->s, &order);
         respond_with(c, t);
     }
-    config_unref(order.wish.config);
+    config_unref(order.target.config);
     return t;
 }
 

@@ -66,7 +66,7 @@ bool dump_launch_sender(struct sched *s, struct operation *op)
 /* The first loader of an upgrade is the old version, on the instance's own volume. */
 static struct config *job_of_loader(const struct transfer *t)
 {
-    return t->old_config ? t->old_config : t->wish.config;
+    return t->old_config ? t->old_config : t->target.config;
 }
 
 static void on_secrets(struct sched *s, struct secret_request *r, const struct secret_read *result)
@@ -121,10 +121,10 @@ static bool await_volume(struct sched *s, struct operation *op)
     /* Mesos drops a creation whose offer it has just withdrawn, and does not say so. */
     struct transfer *t = transfer_of(op);
     bool is_missing = !volume_was_offered(s, target_of(s, op)) && s->mono_ms - t->load.created_ms > CREATION_MS;
-    if (is_missing && t->load.space == SPACE_UNCHECKED && copy_repeat_creation(s, &t->wish))
+    if (is_missing && t->load.space == SPACE_UNCHECKED && copy_repeat_creation(s, &t->target))
         t->load.created_ms = s->mono_ms;
 
-    const char *obstacle = copy_prepare_volume(s, target_of(s, op), t->wish.config);
+    const char *obstacle = copy_prepare_volume(s, target_of(s, op), t->target.config);
     return !obstacle || operation_wait(op, "%s", obstacle);
 }
 
@@ -207,12 +207,12 @@ static int64_t find_smaller_ram_mb(struct sched *s, const struct transfer *t)
 {
     enum { LEAST_MB = 32, FOR_BACKUP_MB = 32 };
     struct loader_options options = t->load.options;
-    int64_t fits_mb = LEAST_MB - 1, too_much_mb = t->wish.config->usage.ram_mb;
+    int64_t fits_mb = LEAST_MB - 1, too_much_mb = t->target.config->usage.ram_mb;
     while (too_much_mb - fits_mb > 1) {
         int64_t mb = (fits_mb + too_much_mb) / 2;
         options.ram_mb = mb + FOR_BACKUP_MB;
         const struct api_task_config *loader =
-            dump_loader_config(config_plan(t->wish.config), options, &s->step.scratch);
+            dump_loader_config(config_plan(t->target.config), options, &s->step.scratch);
         if (copy_loader_fits(s, target_of(s, &t->listed.op), loader))
             fits_mb = mb;
         else
@@ -225,7 +225,7 @@ bool dump_fits_beside(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
     const struct api_persistent_volume *target = target_of(s, op);
-    if (!transfer_can_load_beside(t->wish.config->api, &s->step.scratch)) return false;
+    if (!transfer_can_load_beside(t->target.config->api, &s->step.scratch)) return false;
 
     /* On another agent, nothing would keep the loader's room for the instance while that stops. */
     const struct task *writer = transfer_writer(s, target->job, target->instance);
@@ -374,8 +374,8 @@ bool dump_launch_receiver(struct sched *s, struct operation *op)
 {
     const struct transfer *t = transfer_of(op);
     struct arena *a = &s->step.scratch;
-    const struct api_dump_method *dump = task_dump_method(t->wish.config->api, a);
-    struct str script = dump_load_script(config_plan(t->wish.config), dump, t->load.options, a);
+    const struct api_dump_method *dump = task_dump_method(t->target.config->api, a);
+    struct str script = dump_load_script(config_plan(t->target.config), dump, t->load.options, a);
     return launch_beside(s, op, target_of(s, op), task_beside(op, t->load.loader, SIDE_RECEIVER, script));
 }
 
@@ -410,8 +410,8 @@ bool dump_launch_checker(struct sched *s, struct operation *op)
 {
     const struct transfer *t = transfer_of(op);
     struct arena *a = &s->step.scratch;
-    const struct api_dump_method *dump = task_dump_method(t->wish.config->api, a);
-    struct str script = dump_check_script(config_plan(t->wish.config), dump, t->load.options, a);
+    const struct api_dump_method *dump = task_dump_method(t->target.config->api, a);
+    struct str script = dump_check_script(config_plan(t->target.config), dump, t->load.options, a);
     return launch_beside(s, op, target_of(s, op), task_beside(op, t->load.loader, SIDE_SENDER, script));
 }
 

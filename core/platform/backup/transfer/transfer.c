@@ -177,7 +177,7 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
         return "the volume's agent is unreachable";
 
     /* After the stop, the copy itself tells whether the files fit. */
-    const char *excess = api->has_stopped ? NULL : transfer_size_obstacle(s, api, t->wish.volume.size_mb);
+    const char *excess = api->has_stopped ? NULL : transfer_size_obstacle(s, api, t->target.volume.size_mb);
     if (excess) return excess;
 
     const struct api_persistent_volume *target = remote_target(s, api);
@@ -185,7 +185,7 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
 
     /* The target keeps room only for the config with which the copy began. */
     const struct api_task_config *next = transfer_next_config(s, api->job, api->instance);
-    if (next && t->wish.config && config_is_larger(&(struct config){ .usage = config_usage(next) }, t->wish.config))
+    if (next && t->target.config && config_is_larger(&(struct config){ .usage = config_usage(next) }, t->target.config))
         return "an update has made the instance larger than its room on the new volume's agent";
 
     const char *misfit = copy_host_obstacle(s, target, next);
@@ -216,13 +216,13 @@ static bool await_images(struct sched *s, struct operation *op, const struct off
     if (!has_loader && (!task || !task->slave_id.p)) return true;
 
     struct str why;
-    const struct config *next = has_loader ? t->wish.config : task->config;
+    const struct config *next = has_loader ? t->target.config : task->config;
     enum gate_verdict v = gate_check_images(s, task, next, o->agent_id, op->began_ms, &why);
     if (v == GATE_ALLOWS) return true;
     if (v != GATE_WAITS_FOR_IMAGE) return operation_fail(s, op, "%s", why.p);
 
     /* Stay with this agent. The pull has a time limit of its own. */
-    if (!t->wish.host.p) t->wish.host = arena_str(&op->arena, o->hostname);
+    if (!t->target.host.p) t->target.host = arena_str(&op->arena, o->hostname);
     op->progress_ms = s->mono_ms;
     return operation_wait(op, "the job's image is being pulled");
 }
@@ -232,26 +232,26 @@ static void size_volume_for_copy(struct transfer *t)
 {
     int64_t copy_mb = transfer_copy_bytes(&t->listed.api) >> 20;
     if (copy_mb > INT32_MAX / 2) copy_mb = INT32_MAX / 2;
-    if (copy_mb > t->wish.volume.size_mb) t->wish.volume.size_mb = copy_mb + copy_mb / 3 + 1;
+    if (copy_mb > t->target.volume.size_mb) t->target.volume.size_mb = copy_mb + copy_mb / 3 + 1;
 }
 
 /* An agent that has room for the new volume, and the job's images. NULL: the transfer waits, or has failed. */
 static const struct offer *await_agent(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
-    const char *obstacle = transfer_creation_obstacle(s, &t->wish.volume);
+    const char *obstacle = transfer_creation_obstacle(s, &t->target.volume);
     if (obstacle) {
         (void)operation_fail(s, op, "%s", obstacle);
         return NULL;
     }
 
     /* An offer that was declined a moment ago is no reason to change the agent. */
-    t->wish.awaits_own_offer = s->mono_ms - op->progress_ms < OFFER_MS / 3;
+    t->target.awaits_own_offer = s->mono_ms - op->progress_ms < OFFER_MS / 3;
     struct buf why = { 0 };
-    const struct offer *o = copy_find_agent(s, &t->wish, &why);
+    const struct offer *o = copy_find_agent(s, &t->target, &why);
     if (!o)
         (void)operation_wait(op, "no agent has room for the instance and a new volume of %lld MB (%s)",
-                             (long long)t->wish.volume.size_mb, buf_cstr(&why));
+                             (long long)t->target.volume.size_mb, buf_cstr(&why));
     buf_release(&why);
     return o && await_images(s, op, o) ? o : NULL;
 }
@@ -268,7 +268,7 @@ static bool create_volume(struct sched *s, struct operation *op)
     struct transfer *t = transfer_of(op);
     struct api_volume_transfer *api = &t->listed.api;
     size_volume_for_copy(t);
-    t->wish.is_for_dump = api->dump;
+    t->target.is_for_dump = api->dump;
     const struct offer *o = await_agent(s, op);
     if (!o) return false;
 
@@ -280,9 +280,9 @@ static bool create_volume(struct sched *s, struct operation *op)
     /* The loader of a dump starts only after the instance has stopped, and a drain must not end in between. */
     if (api->dump) op->needed_host = api->target_host;
     if (api->dump)
-        copy_create_volume(s, &t->wish, o);
+        copy_create_volume(s, &t->target, o);
     else
-        copy_launch_receiver(s, op, &t->wish, o, task_for(t, SIDE_RECEIVER, &t->wish.volume));
+        copy_launch_receiver(s, op, &t->target, o, task_for(t, SIDE_RECEIVER, &t->target.volume));
     return true;
 }
 
@@ -643,7 +643,7 @@ static bool continue_as_import(struct sched *s, struct operation *op)
 /* Only a new container shows what is on the volume. Without Docker, the script has restarted the command itself. */
 static bool restart_loader(struct sched *s, struct operation *op)
 {
-    if (!config_plan(transfer_of(op)->wish.config)->in_docker) return true;
+    if (!config_plan(transfer_of(op)->target.config)->in_docker) return true;
     if (op->record.n_tasks) return operation_wait(op, "the job is stopping on the new volume");
     dump_renew_loader(s, op);
     transfer_of(op)->load.options.is_restarted = true;
@@ -741,9 +741,9 @@ static void on_end(struct sched *s, struct operation *op)
     t->has_given_way |= op->claim.must_end && op->record.state == API_OPERATION_STATE_FAILED;
     if (api->rehearsal) dump_dismiss_loader(s, op);
     dump_release(&t->load);
-    config_unref(t->wish.config);
+    config_unref(t->target.config);
     config_unref(t->old_config);
-    t->wish.config = t->old_config = NULL;
+    t->target.config = t->old_config = NULL;
 
     const struct api_persistent_volume *target = store_volume(s->store, api->id);
     if (target_is_worthless(op, target)) placement_delete_volume(s, target);
@@ -859,7 +859,7 @@ static struct str describe(const struct operation *op, struct arena *a)
 static void release_transfer(struct operation *op)
 {
     dump_release(&transfer_of(op)->load);
-    config_unref(transfer_of(op)->wish.config);
+    config_unref(transfer_of(op)->target.config);
     config_unref(transfer_of(op)->old_config);
     directory_end_search(&transfer_of(op)->directory);
 }
@@ -900,11 +900,11 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     THRIFT_SET(api, started_ms, s->wall_ms);
     api->has_bytes = api->has_expected_bytes = api->has_has_stopped = true;
 
-    t->wish = order->wish;
-    t->wish.volume.id = api->id;
-    t->wish.volume.job = api->job;
-    t->wish.host = arena_str(&op->arena, order->wish.host);
-    if (t->wish.config) (void)config_ref(t->wish.config);
+    t->target = order->target;
+    t->target.volume.id = api->id;
+    t->target.volume.job = api->job;
+    t->target.host = arena_str(&op->arena, order->target.host);
+    if (t->target.config) (void)config_ref(t->target.config);
     t->is_live = order->is_live;
     t->spares_instance = order->spares_instance;
     t->may_stop = order->may_stop;

@@ -16,15 +16,15 @@ enum { SILENCE_MS = 20 * 1000 };
 /* A request that has been checked. */
 struct transfer_order {
     struct api_volume_transfer api; /* job, instance, kind, user, the source, and for a switch the target */
-    struct copy_wish wish;          /* of an import or a move; its volume has no id yet */
+    struct copy_target target;      /* of an import or a move; its volume has no id yet */
     bool is_live;
     bool spares_instance; /* it is live, reads a spare, or chooses the volume in use */
     bool may_stop;
     bool is_expendable;
-    bool follows_job; /* wish.config is the job's own, and not one from the request */
+    bool follows_job; /* target.config is the job's own, and not one from the request */
     bool gives_way;
     int64_t queued_ms;
-    bool can_load; /* wish.config may run, and has data.backup.dump */
+    bool can_load; /* target.config may run, and has data.backup.dump */
     const struct api_job_configuration *new_job;
     transfer_deployer *deploy;
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
@@ -71,7 +71,7 @@ struct load_work {
 
 struct transfer {
     struct listed_transfer listed; /* first member */
-    struct copy_wish wish;
+    struct copy_target target;
     struct side sides[TRANSFER_SIDES];
     struct directory_work directory;
     struct load_work load;
@@ -111,7 +111,7 @@ static inline int64_t transfer_copy_bytes(const struct api_volume_transfer *api)
 
 /* ---- admission.c ---- */
 
-/* The order is in the step's scratch memory. In any case the caller must release its wish.config. */
+/* The order is in the step's scratch memory. In any case the caller must release its target.config. */
 bool transfer_admit(struct sched *s, const struct transfer_request *r, struct transfer_order *ret,
                     struct transfer_refusal *ret_refusal);
 

@@ -96,13 +96,13 @@ static void follow_job(struct sched *s, struct transfer *t)
 {
     const struct api_volume_transfer *api = &t->listed.api;
     const struct api_task_config *task =
-        t->follows_job && t->wish.config ? transfer_next_config(s, api->job, api->instance) : NULL;
+        t->follows_job && t->target.config ? transfer_next_config(s, api->job, api->instance) : NULL;
     struct config *config = task ? store_intern_config(s->store, task) : NULL;
     if (!config) return;
 
-    config_unref(t->wish.config);
-    t->wish.config = config;
-    if (t->wish.volume.size_mb < task_data_mb(task)) t->wish.volume.size_mb = task_data_mb(task);
+    config_unref(t->target.config);
+    t->target.config = config;
+    if (t->target.volume.size_mb < task_data_mb(task)) t->target.volume.size_mb = task_data_mb(task);
     t->can_load = t->can_load && transfer_can_dump(task, &s->step.scratch);
 }
 
