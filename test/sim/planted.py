@@ -94,7 +94,7 @@ SCHEDULER_BUGS = {
 
 BUDGET, SURGE, CONSENT = "core/replace/budget.c", "core/replace/surge.c", "core/replace/coordinator.c"
 HOLDS, HOLD_STATES = "core/placement/fit/holds.c", "core/placement/fit/hold_states.c"
-TRANSFER, ORDER = "core/platform/backup/transfer/transfer.c", "core/platform/apps/release/order.c"
+TRANSFER, ORDER = "core/platform/backup/transfer/volume_steps.c", "core/platform/apps/release/order.c"
 # name: (simulation, the rule that must catch it, bug). The rules of the model itself are always checked.
 CORE_BUGS = {
     "budget-one-too-large": ("causes", "budget", (BUDGET, {" + 1 - recovering;": " - recovering;"})),

@@ -104,7 +104,7 @@ void dump_release(struct load_work *w)
 
 /* ---------------- the loader ---------------- */
 
-/* find_obstacle() fails the transfer before any step could miss it. */
+/* transfer_find_obstacle() fails the transfer before any step could miss it. */
 static const struct api_persistent_volume *target_of(const struct sched *s, const struct operation *op)
 {
     const struct transfer *t = (const struct transfer *)op;

@@ -10,8 +10,11 @@
 
 #include <assert.h>
 
-/* Each side makes a request every few seconds. */
-enum { SILENCE_MS = 20 * 1000 };
+enum {
+    SILENCE_MS = 20 * 1000, /* each side makes a request every few seconds */
+    OFFER_MS = 30 * 1000,   /* the limit of a step that waits for an offer */
+    REOFFER_MS = 2 * 1000,  /* until Mesos offers the room of a task that has terminated */
+};
 
 /* A request that has been checked. */
 struct transfer_order {
@@ -145,6 +148,46 @@ struct str rehearsal_room_wanted_by(struct sched *s, const struct transfer *rehe
 /* Whether a rehearsal still has tasks on the agent. */
 bool rehearsal_takes_room(const struct sched *s, struct str agent_id);
 
+/* ---- obstacles.c ---- */
+
+/* Why the transfer cannot succeed; NULL: it may. It fails as early as possible: before the stop, or else before the rest of the copy. */
+const char *transfer_find_obstacle(struct sched *s, struct operation *op);
+/* Why the role may not have this further volume; NULL: it may. */
+const char *transfer_creation_obstacle(const struct sched *s, const struct api_persistent_volume *v);
+/* Why the files of a move's source are known not to fit a volume of this size; NULL: they may fit, or it is no move. */
+const char *transfer_size_obstacle(struct sched *s, const struct api_volume_transfer *api, int64_t size_mb);
+/* The volume that the instance gets, if that takes it to another host; else NULL. On the same host, or without a
+ * present volume, the instance gains nothing if the switch is called off. */
+const struct api_persistent_volume *transfer_remote_target(const struct sched *s,
+                                                           const struct api_volume_transfer *api);
+/* Who is on this side, for messages. */
+const char *transfer_side_name(const struct api_volume_transfer *api, enum transfer_side side);
+/* Whether the transfer fails if this side exits or is silent. */
+bool transfer_side_is_needed(const struct transfer *t, enum transfer_side side);
+
+/* ---- sequences.c ---- */
+
+const struct operation_step *transfer_first_step(const struct transfer *t);
+/* Whether its present step launches a task that only reads, and has been waiting for a while. */
+bool transfer_awaits_room(const struct sched *s, const struct operation *op);
+
+/* ---- volume_steps.c ---- */
+
+bool transfer_foresee_volume(struct sched *s, struct operation *op);
+bool transfer_create_volume(struct sched *s, struct operation *op);
+bool transfer_launch_sender(struct sched *s, struct operation *op);
+bool transfer_await_sender(struct sched *s, struct operation *op);
+bool transfer_await_receiver(struct sched *s, struct operation *op);
+bool transfer_await_size(struct sched *s, struct operation *op);
+bool transfer_stop_instance(struct sched *s, struct operation *op);
+bool transfer_make_room_for_loader(struct sched *s, struct operation *op);
+bool transfer_stop_after_load(struct sched *s, struct operation *op);
+bool transfer_await_delivery(struct sched *s, struct operation *op);
+bool transfer_verify(struct sched *s, struct operation *op);
+bool transfer_await_target(struct sched *s, struct operation *op);
+bool transfer_switch_volume(struct sched *s, struct operation *op);
+bool transfer_deploy_new_job(struct sched *s, struct operation *op);
+
 /* ---- directory_steps.c ---- */
 
 bool directory_check_users(struct sched *s, struct operation *op);
@@ -196,19 +239,22 @@ bool upgrade_choose_old_version(struct sched *s, struct operation *op);
 bool upgrade_dump(struct sched *s, struct operation *op);
 bool upgrade_begin_load(struct sched *s, struct operation *op);
 
+/* ---- reports.c ---- */
+
+void transfer_on_report(struct sched *s, const struct transfer_report *r);
+
+/* ---- task_exits.c ---- */
+
+/* Launches the task again, passes its exit to the step that awaits it, or fails the transfer. */
+void transfer_on_task_exit(struct sched *s, struct operation *op, const struct status_update *u);
+
 /* ---- transfer.c ---- */
 
 /* Copies the order, and takes a reference of its own to the config. */
 const struct api_volume_transfer *transfer_begin(struct sched *s, const struct transfer_order *order);
 
-/* Whether its present step launches a task that only reads, and has been waiting for a while. */
-bool transfer_awaits_room(const struct sched *s, const struct operation *op);
 /* The instance's task, if that is on its volume; else NULL. */
 const struct task *transfer_writer(const struct sched *s, const struct api_job_key *job, int32_t instance);
-/* Why the role may not have this further volume; NULL: it may. */
-const char *transfer_creation_obstacle(const struct sched *s, const struct api_persistent_volume *v);
-/* Why the files of a move's source are known not to fit a volume of this size; NULL: they may fit, or it is no move. */
-const char *transfer_size_obstacle(struct sched *s, const struct api_volume_transfer *api, int64_t size_mb);
 
 /* Whether it is a restore, in the sense of core/operation/lock.h. */
 static inline bool transfer_replaces_data(const struct api_volume_transfer *api)
