@@ -142,7 +142,7 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 	@mkdir -p $(@D)
 	@protoc-c -I. --c_out=$(GEN) $<
 
-# Each script NAME.sh becomes the string SCRIPT_NAME.
+# Each script NAME.sh becomes the string SCRIPT_NAME. The formula of the disk's reserve becomes a macro.
 $(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*) $(call files_below,mesos/local/agent,*.sh) \
     admin/client/task/enter_container.sh mesos/agent/scripts/image_volumes.sh mesos/agent/scripts/guarded_pull.sh
 	@mkdir -p $(@D)
@@ -150,6 +150,7 @@ $(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scrip
 	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; \
 	    printf '#define SHORT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; \
 	    sed -f $(<D)/shorten.sed -f $< $$script; echo; done > $@
+	@sed -n "s/^DISK_RESERVE='\(.*\)'$$/#define DISK_RESERVE(bytes) (\1)/p" mesos/agent/scripts/guarded_pull.sh >> $@
 
 # The web interface: admin/ui becomes a folder of files for the browser, and that a table in the program.
 $(GEN)/ui/index.html: $(call files_below,admin/ui,*)

@@ -3,6 +3,8 @@
 #include "mesos/agent/output/disk_use.h"
 #include "mesos/agent/output/paths.h"
 
+#include "core/thrift/task_data.h"
+
 #include <fcntl.h>
 #include <string.h>
 #include <sys/param.h>
@@ -169,7 +171,7 @@ int64_t growth_beyond_sizes(const struct growth_survey *s, const struct growing_
 
 static bool is_database(const struct growing_task *t)
 {
-    return t->checkpoint.volume_id && !t->checkpoint.has_routes;
+    return counts_as_database(t->checkpoint.volume_id != NULL, t->checkpoint.has_routes);
 }
 
 const struct growing_task *growth_choose_culprit(const struct growth_survey *s, dev_t device)

@@ -2,13 +2,14 @@
 
 #include "core/base/buf.h"
 
+#include "scripts.gen.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -126,6 +127,9 @@ struct disk_space disk_space_of(const char *path)
 {
     struct statvfs fs;
     if (statvfs(path, &fs) != 0) return (struct disk_space){ 0 };
+
+    /* mesos/agent/scripts/guarded_pull.sh defines the reserve. */
+    uint64_t size = fs.f_blocks * fs.f_frsize;
     return (struct disk_space){ .free_bytes = (int64_t)(fs.f_bavail * fs.f_frsize),
-                                .reserve_bytes = MIN((int64_t)(fs.f_blocks * fs.f_frsize / 50), 256 * MEGABYTE) };
+                                .reserve_bytes = (int64_t)DISK_RESERVE(size) };
 }

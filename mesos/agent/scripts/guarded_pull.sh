@@ -1,6 +1,9 @@
 # shellcheck shell=sh
 # A pull keeps the reserve of its disk, under mesos-local and on a Mesos agent.
-# mesos/agent/output/paths.c has the same figures.
+
+# The one definition of the reserve of a disk with so many `bytes`: 2%, and at most 256 MB. The Makefile turns this line
+# into a macro for mesos/agent/output/paths.c, so it must be an expression of C too.
+DISK_RESERVE='bytes / 50 < 268435456 ? bytes / 50 : 268435456'
 
 # Prints the directory in which the engine $@ keeps its images.
 image_directory() {
@@ -13,10 +16,11 @@ image_directory() {
 
 # Prints by how many KB the free space of the directory $1 exceeds the reserve.
 spare_kb() {
-    formula=$(stat --file-system --format '(%a - (%b / 50 < 268435456 / %S ? %b / 50 : 268435456 / %S)) * %S / 1024' \
-        -- "$1" 2>/dev/null) || formula=0
+    sizes=$(stat --file-system --format '%b * %S, %a * %S' -- "$1" 2>/dev/null) || sizes='0, 0'
+    # shellcheck disable=SC2034 # the reserve's formula reads it
+    bytes=$((${sizes%,*}))
     # shellcheck disable=SC2004 # dash evaluates only numbers in variables
-    echo $(($formula))
+    echo $(((${sizes#*,} - ($DISK_RESERVE)) / 1024))
 }
 
 # guarded_pull DIRECTORY COMMAND...: a pull that takes nothing passes on a full disk.
