@@ -442,7 +442,7 @@ compile_commands.json: $(GEN_H) Makefile $(LINTED)
 # ---- Debian packages ----
 PKGS_BUILD := gcc make libc6-dev pkgconf libuv1-dev $(PKG_LLHTTP) libprotobuf-c-dev protobuf-c-compiler $(PKG_ZOOKEEPER) \
     liblmdb-dev libcjson-dev libpcre2-dev libyaml-dev thrift-compiler zlib1g-dev libdeflate-dev libisal-dev libssl-dev libkrb5-dev \
-    libzstd-dev $(PKG_CURL) libldns-dev libarchive-dev libsqlite3-dev libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
+    libzstd-dev $(PKG_CURL) libldns-dev libarchive-dev libsqlite3-dev libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom node-diff
 # The simulations and the first releases cannot link with ZooKeeper's runtime library alone, as the programs can (libraries.mk).
 PKGS_QUICK := $(PKGS_BUILD) libcmocka-dev libzookeeper-st-dev zookeeper default-jre-headless bsh libcurator-recipes-java \
     python3-thrift python3-kazoo python3-jsonschema openapi-specification git libfaketime iproute2 nftables mold

@@ -1,6 +1,6 @@
 """Bundles the web UI: admin/ui/ becomes a flat folder of files whose names contain their hash.
 
-Usage: bundle.py FOLDER. Needs esbuild and React from Debian's packages, and no network.
+Usage: bundle.py FOLDER. Needs esbuild, React and jsdiff from Debian's packages, and no network.
 """
 import os
 import re

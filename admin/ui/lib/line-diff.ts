@@ -1,44 +1,37 @@
 // Compares two texts line by line, for files and scripts.
+import { diffArrays } from "diff";
 
 /** `skipped` stands for that many equal lines. */
 export type DiffLine = { text: string; isChanged: boolean } | { skipped: number };
 
 const CONTEXT = 2;
-/** Pairs of lines to compare. Beyond it, all lines between the first and the last change count as changed. */
-const MAX_CELLS = 1_000_000;
+/** Of both texts together, between the first and the last change. If there are more, they all count as changed. */
+const MAX_COMPARED_LINES = 2000;
 
-/** For each line of `a`, whether it is outside the longest common subsequence with `b`. */
-function changedLines(a: string[], b: string[]): boolean[] {
+/** For each line of `a` and of `b`, whether the other text lacks it. */
+function changedLines(a: string[], b: string[]): [boolean[], boolean[]] {
     let start = 0;
     let [endA, endB] = [a.length, b.length];
     while (start < endA && start < endB && a[start] === b[start]) start++;
     for (; endA > start && endB > start && a[endA - 1] === b[endB - 1]; endB--) endA--;
-    const changed = a.map((_, i) => i >= start && i < endA);
-    const [n, m] = [endA - start, endB - start];
-    if (n * m > MAX_CELLS) return changed;
+    const inA = a.map((_, i) => i >= start && i < endA);
+    const inB = b.map((_, j) => j >= start && j < endB);
+    if (endA - start + endB - start > MAX_COMPARED_LINES) return [inA, inB];
 
-    const common = Array.from({ length: n + 1 }, () => new Uint16Array(m + 1));
-    for (let i = n - 1; i >= 0; i--)
-        for (let j = m - 1; j >= 0; j--)
-            common[i][j] =
-                a[start + i] === b[start + j] ? common[i + 1][j + 1] + 1 : Math.max(common[i + 1][j], common[i][j + 1]);
-
-    // The tie-break does not depend on the side, so both sides of a comparison keep the same lines.
-    for (let i = 0, j = 0; i < n && j < m;) {
-        const lead = common[i + 1][j] - common[i][j + 1];
-        if (a[start + i] === b[start + j]) {
-            changed[start + i++] = false;
-            j++;
-        } else if (lead > 0 || (lead === 0 && a[start + i] < b[start + j])) i++;
-        else j++;
+    let [i, j] = [start, start];
+    for (const { added, removed, value } of diffArrays(a.slice(start, endA), b.slice(start, endB))) {
+        if (!added) inA.fill(Boolean(removed), i, (i += value.length));
+        if (!removed) inB.fill(Boolean(added), j, (j += value.length));
     }
-    return changed;
+    return [inA, inB];
 }
 
 /** The lines of `text` that `other` lacks, and those around the places where either differs. */
 export function diffLines(text: string, other: string): DiffLine[] {
     const [a, b] = [text.split("\n"), other.split("\n")];
-    const [changed, changedInOther] = [changedLines(a, b), changedLines(b, a)];
+
+    // Both sides of a comparison must keep the same lines, so both pass the texts in the same order.
+    const [changed, changedInOther] = text > other ? changedLines(a, b) : changedLines(b, a).reverse();
 
     const shown = a.map(() => false);
     const show = (from: number, to: number) => shown.fill(true, Math.max(0, from - CONTEXT), to + CONTEXT);
