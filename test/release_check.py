@@ -78,6 +78,10 @@ def machine_cpu_seconds() -> float:
     return (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK")
 
 
+def text_of(log: Path) -> str:
+    return log.read_text(encoding="utf-8", errors="replace")
+
+
 class Check:
     def __init__(self) -> None:
         self.tree = tree_id()
@@ -108,7 +112,7 @@ class Check:
         status = process.wait()
         with self.lock:
             self.running.remove(process)
-        return status == 0 and re.search(step.last_line, log.read_text(encoding="utf-8", errors="replace")) is not None
+        return status == 0 and re.search(step.last_line, text_of(log)) is not None
 
     def run(self, step: Step) -> str | None:
         """Prints the step's line, and returns it if the step has passed."""
@@ -120,14 +124,14 @@ class Check:
         log = self.directory / f"{step.name}.{attempt}.log"
         began, cpu_before = time.monotonic(), machine_cpu_seconds()
         has_passed = self.execute(step, log)
-        figures = (f"{step.name:<20} {time.monotonic() - began:5.0f} s, CPU {machine_cpu_seconds() - cpu_before:5.0f} s, "
-                   f"attempt {attempt}")
+        seconds, cpu_seconds = time.monotonic() - began, machine_cpu_seconds() - cpu_before
+        figures = f"{step.name:<20} {seconds:5.0f} s, CPU {cpu_seconds:5.0f} s, attempt {attempt}"
 
         if self.is_interrupted:
             print(f"stop {figures}", flush=True)
             return None
         if not has_passed:
-            cases = re.findall(r"^(?:FAILED CASE|UNLISTED SKIP) .*", log.read_text(encoding="utf-8", errors="replace"), re.M)
+            cases = re.findall(r"^(?:FAILED CASE|UNLISTED SKIP) .*", text_of(log), re.M)
             print(f"FAIL {figures}: see {log}", *cases, sep="\n     ", flush=True)
             return None
         if tree_id() != self.tree:

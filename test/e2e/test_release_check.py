@@ -33,7 +33,8 @@ class ReleaseCheckTest(unittest.TestCase):
         self.write(".gitignore", "build\n")
         self.write("source", "1")
         self.write("build/first", "echo 5 passed, 0 skipped")
-        for words in ["init"], ["add", "."], ["-c", "user.name=t", "-c", "user.email=t@example.com", "commit", "-m", "t"]:
+        author = ["-c", "user.name=The tests", "-c", "user.email=tests@example.com"]
+        for words in ["init"], ["add", "."], [*author, "commit", "-m", "A tree"]:
             subprocess.run(["git", *words], cwd=self.root, check=True, capture_output=True)
 
     def write(self, path, text):
