@@ -4,6 +4,7 @@ import os
 import sqlite3
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -36,15 +37,15 @@ def lose_locks(*names):
     for name in names:
         open(name).close()
 
-def churn(*pragmas, reconnects=False):
+def churn(reconnects=False, pause=0.02):
     "Each transaction changes all rows alike."
     while True:
         db.execute("update orders set state = ?, note = randomblob(9000)", [time.time()])
         if reconnects:
             db.close()
-            time.sleep(0.02)
-            connect(*pragmas)
-        time.sleep(0.02)
+            time.sleep(pause)
+            connect()
+        time.sleep(pause)
 
 for line in sys.stdin:
     exec(line)
@@ -64,7 +65,8 @@ CRASHED = {
 RUNNING = {
     "log-in-use": (f"{WAL}; leave_unfinished()", "db db-shm db-wal"),
     "empty-log": (f"{WAL}; db.execute('pragma wal_checkpoint(truncate)')", "db db-shm db-wal"),
-    "no-log": (f"{WAL}; db.close(); os.utime('db'); db = sqlite3.connect('db', isolation_level=None)", "db"),
+    # A new connection opens no log before its first statement.
+    "no-log": (f"{WAL}; db.close(); db = sqlite3.connect('db', isolation_level=None)", "db"),
     "log-without-database-lock": (f"{WAL}; lose_locks('db')", "db db-shm db-wal"),
     "log-without-any-lock": (f"{WAL}; lose_locks('db', 'db-shm')", "db db-shm db-wal"),
     "exclusive-log-without-lock": ("connect('locking_mode = exclusive', 'journal_mode = wal'); order(20); "
@@ -101,6 +103,9 @@ class SqliteTest(TransferCase):
 
     def export(self) -> None:
         self.aurora("volume export --live @db/0 db.tar")
+        self.unpack()
+
+    def unpack(self) -> None:
         subprocess.run("rm -rf copy; mkdir copy; tar -xf db.tar -C copy", shell=True, cwd=self.c.dir, check=True)
 
     def assert_orders(self, name: str, n: int) -> None:
@@ -109,17 +114,20 @@ class SqliteTest(TransferCase):
         self.assertEqual(query(self.copy / name / "db", "select state, count(*) from orders group by 1"),
                          [("confirmed", n)])
 
+    def assert_one_moment(self, name: str) -> None:
+        self.assertEqual(query(self.copy / name / "db", "pragma integrity_check"), [("ok",)])
+        self.assertEqual(query(self.copy / name / "db", "select count(distinct state) from orders"), [(1,)])
+
     def test_a_copy_has_each_commit_and_changes_nothing(self) -> None:
         for name, (line, _) in CRASHED.items():
             self.start_job(name, line + CRASH).wait()
         jobs = {name: self.start_job(name, line) for name, (line, _) in RUNNING.items()}
+        
+        # A file counts as idle if its time is two seconds from the clock's. The export begins in between.
+        os.utime(self.volume / "no-log/db", (0, time.time() + 1.5))
         before = {name: tree(self.volume / name) for name in CRASHED | RUNNING}
         self.assertEqual({name: " ".join(sorted(files)) for name, files in before.items()},
                          {name: files for name, (_, files) in (CRASHED | RUNNING).items()})
-
-        # A time ahead of the clock keeps the file from counting as idle, however slow this machine is.
-        os.utime(self.volume / "no-log/db", (0, 2 ** 31 - 1))
-        before["no-log"] = tree(self.volume / "no-log")
 
         self.export()
         for name, files in before.items():
@@ -162,15 +170,19 @@ class SqliteTest(TransferCase):
             self.export()
             for name in writers:
                 with self.subTest(name):
-                    self.assertEqual(query(self.copy / name / "db", "pragma integrity_check"), [("ok",)])
-                    self.assertEqual(query(self.copy / name / "db", "select count(distinct state) from orders"), [(1,)])
+                    self.assert_one_moment(name)
         self.assertEqual([job.poll() for job in jobs], [None] * len(jobs))
 
     @extended
-    def test_a_copy_fails_if_a_writer_never_takes_a_lock(self) -> None:
-        self.start_job("site", "connect('locking_mode = exclusive', 'synchronous = off'); order(20); lose_locks('db'); "
-                               "print(flush=True); exec('while True: db.execute(\"update orders set state = random()\")')")
-        self.assertIn("./site/db: it keeps changing", self.aurora("volume export --live @db/0 db.tar", status=4))
+    def test_a_writer_that_never_takes_a_lock_causes_no_torn_copy(self) -> None:
+        self.start_job("site", "connect('locking_mode = exclusive', 'synchronous = off'); order(2000); "
+                               "lose_locks('db'); print(flush=True); churn(pause=0)")
+        output = self.aurora("volume export --live @db/0 db.tar", status=None)
+
+        # The copy succeeds only if the writer happens to get no CPU meanwhile.
+        if "./site/db: it keeps changing" not in output:
+            self.unpack()
+            self.assert_one_moment("site")
 
 
 if __name__ == "__main__":
