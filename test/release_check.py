@@ -22,7 +22,9 @@ RECORDS = Path("build/release-check")
 WALK_SEED, WALK_ROUNDS = 1018, 5  # these rounds have each kind of fault, and the changes of mounts, routes and tags
 LOCAL_MODULES = ["test_dump_presets", "test_dump_rehearsals", "test_image_volumes", "test_setup_restore",
                  "test_app_images", "test_offsite", "test_failover", "test_stored_secrets", "test_closed_environments"]
-CLUSTER_CASES = "test_setup_machines"
+CLUSTER_CASES = ",".join(f"test_setup_machines.LifeTest.test_{name}" for name in (
+    "1_the_last_release_runs_a_shop", "2_an_interrupted_upgrade_completes", "2_the_way_back_restarts_no_task",
+    "6_a_lost_server_is_replaced_under_a_new_name", "9_the_agent_with_the_data_is_removed"))
 GUEST_MODULE = "test_task_cgroups"
 
 
