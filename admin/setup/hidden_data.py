@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from .machine import Machine, bash
-from .steps import say
+from .base.machine import Machine, bash
+from .base.steps import say
 
 KEPT_LABEL = "aurora.image-volumes-kept"
 SANDBOX = "/mnt/mesos/sandbox"

@@ -6,21 +6,23 @@ import signal
 import sys
 from types import ModuleType
 
-from . import (checks, init, mesos_add_agent, mesos_add_servers, mesos_remove_agent, mesos_replace_server,
-               mesos_rotation, restore, states, upgrade)
-from .machine import Failure, Machine
-from .paths import LOCK
-from .steps import printable
+from . import init, states, upgrade
+from .base import checks
+from .base.machine import Failure, Machine
+from .base.paths import LOCK
+from .base.steps import printable
+from .cluster import add_agent, add_servers, remove_agent, replace_server, rotation
+from .restore import subcommand as restore
 
 # Each has add_options(parser) and run(options). The first line of its docstring is its help.
 SUBCOMMANDS: dict[str, ModuleType] = {
     "init": init,
-    "add-agent": mesos_add_agent,
-    "remove-agent": mesos_remove_agent,
-    "add-servers": mesos_add_servers,
+    "add-agent": add_agent,
+    "remove-agent": remove_agent,
+    "add-servers": add_servers,
     "restore": restore,
-    "replace-server": mesos_replace_server,
-    "rotate-credentials": mesos_rotation,
+    "replace-server": replace_server,
+    "rotate-credentials": rotation,
     "upgrade": upgrade,
 }
 INTERRUPTED = 130

@@ -3,9 +3,10 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from . import checks, client, credentials, edge, features, live_restore, paths, services, settings
-from .machine import Machine, bash, text_of
-from .steps import Step, say, wait_until
+from .base import checks, client, credentials, paths, services, settings
+from .base.machine import Machine, bash, text_of
+from .base.steps import Step, say, wait_until
+from .features import common, edge, live_restore
 
 SETTINGS = {
     "MESOS_LOCAL": "true",
@@ -96,7 +97,7 @@ def configure_steps(machine: Machine) -> Iterator[Step]:
                lambda: is_server(machine))
 
     # Later changes of these settings are the operator's, and stay.
-    name = features.name_step(machine)
+    name = common.name_step(machine)
     yield replace(name, is_done=lambda: is_server(machine) or name.is_done())
     log_flags = settings.flags_step(machine, NEW_LOG_FLAGS)
     is_chosen = any(flag.removeprefix("no_") in NEW_LOG_FLAGS for flag in settings.flags(machine))
@@ -110,7 +111,7 @@ def start_steps(machine: Machine) -> Iterator[Step]:
     yield from live_restore.steps(machine)
     # A running mesos-local is never restarted here, because that restarts the commands of tasks.
     yield services.start_step(machine, "aurora-local")
-    yield services.start_step(machine, "aurora-scheduler", features.SCHEDULER_READS)
+    yield services.start_step(machine, "aurora-scheduler", common.SCHEDULER_READS)
     yield Step(machine, "wait for the scheduler", lambda: wait_until(
         "the scheduler has reached aurora-local", lambda: is_registered(machine),
         advice="See `journalctl -u 'aurora-*'`."))

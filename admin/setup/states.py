@@ -8,10 +8,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 
-from . import server, settings
-from .machine import Failure, Machine
-from .mesos_cluster import in_bundle
-from .steps import Step, file_step
+from . import server
+from .base import settings
+from .base.machine import Failure, Machine
+from .base.steps import Step, file_step
+from .cluster.inventory import in_bundle
 
 RECORDS = "/var/lib/aurora-setup"  # each has the name of its subcommand, and contains the arguments
 GROWTH = f"{RECORDS}/add-servers.json"

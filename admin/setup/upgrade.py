@@ -7,13 +7,15 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 
-from . import (addresses, checks, client, closed, edge, hidden_data, init, live_restore, mesos_checks,
-               mesos_zookeeper, server, services, settings, states)
-from .machine import Failure, Machine, text_of
-from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
-from .paths import EDGE_SETTINGS, FIREWALL, HTTP_PORT, MESOS_SETTINGS, PREFIX, SCHEDULER_SETTINGS
-from .steps import Step, holds_soon, perform, say, wait_until
-from .versions import numbers
+from . import hidden_data, init, server, states
+from .base import checks, client, services, settings
+from .base.machine import Failure, Machine, text_of
+from .base.paths import EDGE_SETTINGS, FIREWALL, HTTP_PORT, MESOS_SETTINGS, PREFIX, SCHEDULER_SETTINGS
+from .base.steps import Step, holds_soon, perform, say, wait_until
+from .base.versions import numbers
+from .cluster import fitness, zookeeper
+from .cluster.inventory import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
+from .features import addresses, closed, edge, live_restore
 
 PREVIOUS_RELEASE = "0.10.0"  # the oldest whose programs work with ours
 
@@ -26,7 +28,7 @@ AGENT_HELPERS = "aurora-mesos-output", "aurora-mesos-upkeep", RESOLVER, addresse
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    mesos_checks.add_without_option(parser)
+    fitness.add_without_option(parser)
     closed.add_choice(parser)
 
 
@@ -73,7 +75,7 @@ def version_problems(machine: Machine, wanted: str, is_server: bool) -> Iterator
 
 
 def mesos_problems(machine: Machine, part: str) -> Iterator[str]:
-    yield from mesos_checks.mesos(machine, mesos_checks.command_of(machine, part)[0])
+    yield from fitness.mesos(machine, fitness.command_of(machine, part)[0])
 
 
 def own_problems(here: Machine) -> Iterator[str]:
@@ -91,12 +93,12 @@ def check_cluster(cluster: Cluster, servers: list[Machine], edges: list[Machine]
     for machine in servers:
         found[machine] += [version_problems(machine, version, is_server=True), mesos_problems(machine, "master")]
     for machine in agents:
-        found[machine] += [mesos_checks.member(machine), version_problems(machine, version, is_server=False),
-                           mesos_problems(machine, "agent"), mesos_checks.executor_tokens(machine)]
+        found[machine] += [fitness.member(machine), version_problems(machine, version, is_server=False),
+                           mesos_problems(machine, "agent"), fitness.executor_tokens(machine)]
     for machine in [*servers, *agents]:
-        found[machine].append(mesos_zookeeper.port_problems(cluster, machine))
+        found[machine].append(zookeeper.port_problems(cluster, machine))
     for machine in edges:
-        found[machine] += [mesos_checks.member(machine), edge.package_problems(machine)]
+        found[machine] += [fitness.member(machine), edge.package_problems(machine)]
     checks.require(found)
 
 
@@ -157,7 +159,7 @@ def one_server_steps(here: Machine) -> Iterator[Step]:
 
 
 def mesos_files(machine: Machine, part: str) -> list[str]:
-    return [MESOS_SETTINGS, MESOS_VERSION, mesos_checks.command_of(machine, part)[0]]
+    return [MESOS_SETTINGS, MESOS_VERSION, fitness.command_of(machine, part)[0]]
 
 
 def agent_steps(cluster: Cluster, name: str, machine: Machine) -> Iterator[Step]:
@@ -170,7 +172,7 @@ def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Mach
     """Each part comes before those that depend on it. Mesos also wants its masters upgraded before its agents."""
     servers, connected = cluster.servers(), cluster.agents()
     yield from first_steps(servers, [*edges, *agents.values()])
-    yield from mesos_zookeeper.repair_steps(cluster, servers, [ZOOKEEPER_PROGRAM])
+    yield from zookeeper.repair_steps(cluster, servers, [ZOOKEEPER_PROGRAM])
     yield from scheduler_steps(servers)
 
     files = [file for machine in servers for file in mesos_files(machine, "master")]
@@ -213,7 +215,7 @@ def run(options: argparse.Namespace) -> None:
     checks.require({here: [own_problems(here)]})
     is_one_server = server.is_server(here)
     servers = [here] if is_one_server else Cluster().servers()
-    checks.require({machine: [mesos_checks.needed_server(machine), age_problems(machine)] for machine in servers})
+    checks.require({machine: [fitness.needed_server(machine), age_problems(machine)] for machine in servers})
 
     if is_one_server:
         checks.require({here: [server.kernel(here), client.leader_problems(here)]})

@@ -16,10 +16,11 @@ from test_docs import NO_MASTER
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
-from setup import main, mesos_checks, mesos_init, mesos_rotation, mesos_zookeeper, states
-from setup.groups import Role
-from setup.machine import Machine
-from setup.steps import Step
+from setup import main, states
+from setup.base.groups import Role
+from setup.base.machine import Machine
+from setup.base.steps import Step
+from setup.cluster import first_server, fitness, rotation, zookeeper
 
 TIER = "ci"
 
@@ -69,27 +70,27 @@ class ChecksTest(unittest.TestCase):
 class OtherServersTest(unittest.TestCase):
     def test_a_run_on_another_server_is_noticed(self):
         other = mock.Mock(ssh="aurora2", attempt=Machine().attempt)
-        with tempfile.NamedTemporaryFile() as lock, mock.patch.object(mesos_checks, "LOCK", lock.name):
-            self.assertEqual(list(mesos_checks.no_other_run(other)), [])
+        with tempfile.NamedTemporaryFile() as lock, mock.patch.object(fitness, "LOCK", lock.name):
+            self.assertEqual(list(fitness.no_other_run(other)), [])
             fcntl.flock(lock, fcntl.LOCK_EX)
-            self.assertIn("another aurora-setup", next(mesos_checks.no_other_run(other)))
-            self.assertEqual(list(mesos_checks.no_other_run(Machine())), [])
+            self.assertIn("another aurora-setup", next(fitness.no_other_run(other)))
+            self.assertEqual(list(fitness.no_other_run(Machine())), [])
 
     def test_an_executor_with_the_credentials_of_the_cluster_needs_a_drain(self):
         for check, name, value in (
-                (mesos_checks.executor_tokens, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN", "a"),
-                (mesos_checks.executor_certificates, "LIBPROCESS_SSL_CA_FILE", "/run/aurora-mesos-agent/trusted.pem")):
+                (fitness.executor_tokens, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN", "a"),
+                (fitness.executor_certificates, "LIBPROCESS_SSL_CA_FILE", "/run/aurora-mesos-agent/trusted.pem")):
             self.assertEqual(list(check(Machine())), [])
             with subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE, env={"MESOS_EXECUTOR_ID": "a", name: value}):
                 self.assertIn("Drain this agent", next(check(Machine())))
 
     def test_init_restarts_no_scheduler_that_the_majority_needs(self):
-        self.enterContext(mock.patch("setup.mesos_checks.accepts", return_value=False))
-        self.enterContext(mock.patch("setup.services.is_outdated", return_value=True))
-        self.enterContext(mock.patch("setup.groups.Group.role", return_value=Role.FOLLOWER))
+        self.enterContext(mock.patch("setup.cluster.fitness.accepts", return_value=False))
+        self.enterContext(mock.patch("setup.base.services.is_outdated", return_value=True))
+        self.enterContext(mock.patch("setup.base.groups.Group.role", return_value=Role.FOLLOWER))
         for size, up, restarted in (1, 1, 1), (3, 3, 3), (3, 2, 0), (5, 4, 4), (5, 3, 0):
             servers = [Machine(f"aurora{i}") for i in range(size)]
-            steps = mesos_init.scheduler_steps(mock.Mock(servers=servers.copy), servers[:up])
+            steps = first_server.scheduler_steps(mock.Mock(servers=servers.copy), servers[:up])
             self.assertEqual(sum(step.text.startswith("start") for step in steps), restarted, (size, up))
 
 
@@ -146,11 +147,11 @@ class StatesTest(unittest.TestCase):
 class FilesTest(unittest.TestCase):
     def moved(self, debian_config):
         """The settings of a ZooKeeper server after it has moved to our unit."""
-        files = {mesos_zookeeper.DEBIAN_CONFIG: debian_config.encode()}
+        files = {zookeeper.DEBIAN_CONFIG: debian_config.encode()}
         machine = mock.Mock(read=files.get, exists=files.__contains__)
-        with mock.patch.object(mesos_zookeeper, "SCRIPTS", Path(ROOT, "admin/packaging/zookeeper")):
-            config = mesos_zookeeper.own_config(machine)
-        return mesos_zookeeper.properties(mesos_zookeeper.with_members(config, {"1": "10.0.0.1", "2": "10.0.0.2"}))
+        with mock.patch.object(zookeeper, "SCRIPTS", Path(ROOT, "admin/packaging/zookeeper")):
+            config = zookeeper.own_config(machine)
+        return zookeeper.properties(zookeeper.with_members(config, {"1": "10.0.0.1", "2": "10.0.0.2"}))
 
     def test_only_a_member_takes_its_data_and_settings_along(self):
         debian = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/tmp/zookeeper\nclientPort=2181\n"
@@ -164,9 +165,9 @@ class FilesTest(unittest.TestCase):
 
     def test_each_scheduler_can_decrypt_before_any_encrypts_with_the_next_key(self):
         keys, seen = b"# ours\nfirst\nolder", []
-        for name in mesos_rotation.ROUNDS:
-            keys = mesos_rotation.with_next_key(keys, name)
-            self.assertEqual(mesos_rotation.with_next_key(keys, name), keys)
+        for name in rotation.ROUNDS:
+            keys = rotation.with_next_key(keys, name)
+            self.assertEqual(rotation.with_next_key(keys, name), keys)
             seen.append([line for line in keys.decode().splitlines() if not line.startswith("#")])
         new = seen[0][-1]
         self.assertEqual(seen, [["first", "older", new], [new, "first", "older"], [new, "first", "older"]])
@@ -175,8 +176,8 @@ class FilesTest(unittest.TestCase):
         users = "[users]\noperator = {0}, admin\n  monitor={0}\ncooperator = own, ci\n[roles]\nci = thrift.*\n"
         files = {"/etc/users.ini": users.format("old").encode()}
         machine = mock.Mock(read=files.get, exists=files.__contains__, rewrite=files.__setitem__)
-        with mock.patch.object(mesos_rotation, "in_bundle", return_value="operator = new, admin\nmonitor = new"):
-            mesos_rotation.users_step(machine, "/etc/users.ini").do()
+        with mock.patch.object(rotation, "in_bundle", return_value="operator = new, admin\nmonitor = new"):
+            rotation.users_step(machine, "/etc/users.ini").do()
         self.assertEqual(files, {"/etc/users.ini": users.format("new").encode()})
 
 

@@ -19,7 +19,8 @@ from secured import write
 from tree import ROOT
 
 sys.path.insert(0, f"{ROOT}/admin")
-from setup import client, machine, mesos_remove_agent  # noqa: E402
+from setup.base import client, machine  # noqa: E402
+from setup.cluster import remove_agent  # noqa: E402
 
 TIER = "ci"
 
@@ -183,7 +184,7 @@ class RemovalTest(Case):
         options = argparse.Namespace(yes=yes, dead=False, even_if_blocked=False)
         env = {**self.env, "PATH": f"{self.c.build}:{os.environ['PATH']}"}
         with mock.patch.object(client, "AS_OPERATOR", '"$@" </dev/null'), mock.patch.dict(os.environ, env):
-            mesos_remove_agent.drain(mesos_remove_agent.Removal(mock.Mock(here=here), here, "node", options))
+            remove_agent.drain(remove_agent.Removal(mock.Mock(here=here), here, "node", options))
 
     def test_a_removal_kills_a_batch_job_only_with_consent(self) -> None:
         self.run_batch("import")
@@ -198,10 +199,10 @@ class RemovalTest(Case):
         self.wait_running("db")
         placed = self.c.tasks(jobName="db", statuses=["RUNNING"])[0]["assignedTask"]["instanceId"]
         removal = mock.Mock(call=lambda method, **args: self.succeed(method, **args)["result"])
-        with mock.patch.object(mesos_remove_agent, "RETURN_S", 3):
-            mesos_remove_agent.await_service(removal, key("db"), placed, "")
+        with mock.patch.object(remove_agent, "RETURN_S", 3):
+            remove_agent.await_service(removal, key("db"), placed, "")
             with self.assertRaisesRegex(machine.Failure, f"Instance {1 - placed} "):
-                mesos_remove_agent.await_service(removal, key("db"), 1 - placed, "")
+                remove_agent.await_service(removal, key("db"), 1 - placed, "")
 
 
 class SchedulerWithoutPlansTest(Case):

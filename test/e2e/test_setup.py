@@ -21,7 +21,9 @@ from tiers import extended
 from tree import MESOS_SHARE, ROOT
 
 sys.path.insert(0, f"{ROOT}/admin")
-from setup import credentials, machine, mesos_add_agent, receivers, settings, versions  # noqa: E402
+from setup.base import credentials, machine, settings, versions  # noqa: E402
+from setup.cluster import add_agent  # noqa: E402
+from setup.features import receivers  # noqa: E402
 
 TIER = "ci"
 
@@ -461,19 +463,19 @@ class FilesTest(unittest.TestCase):
 
     def test_a_resolver_follows_the_scheduler_back_to_the_defaults(self) -> None:
         agent = self.path.with_name("aurora-mesos")
-        for module in settings, mesos_add_agent:
+        for module in settings, add_agent:
             self.enterContext(mock.patch.object(module, "MESOS_SETTINGS", str(agent)))
 
-        def add_agent(flags: str, operators: str = "") -> tuple[str, str]:
+        def resolver_with(flags: str, operators: str = "") -> tuple[str, str]:
             self.path.write_text(f'EXTRA_SCHEDULER_ARGS="{flags}"')
             agent.write_text(operators)
-            settings.update(self.machine, str(agent), mesos_add_agent.resolver_values(self.machine, self.machine))
+            settings.update(self.machine, str(agent), add_agent.resolver_values(self.machine, self.machine))
             values = settings.read(self.machine, str(agent))
             return values["DNS_PORT"], values["DNS_DOMAIN"]
 
-        self.assertEqual(add_agent("", "DNS_PORT=5353"), ("5353", "aurora"))
-        self.assertEqual(add_agent("-dns_port=53 -dns_domain=jobs"), ("53", "jobs"))
-        self.assertEqual(add_agent("-dns_port=8600"), ("8600", "aurora"))
+        self.assertEqual(resolver_with("", "DNS_PORT=5353"), ("5353", "aurora"))
+        self.assertEqual(resolver_with("-dns_port=53 -dns_domain=jobs"), ("53", "jobs"))
+        self.assertEqual(resolver_with("-dns_port=8600"), ("8600", "aurora"))
 
     def test_variables_are_read_as_bash_reads_them(self) -> None:
         self.own.write_text("B=included\n")

@@ -9,7 +9,8 @@ from unittest import mock
 from tree import ROOT
 
 sys.path.insert(0, f"{ROOT}/admin")
-from setup import live_restore, machine  # noqa: E402
+from setup.base import machine  # noqa: E402
+from setup.features import live_restore  # noqa: E402
 
 
 class LiveRestoreTest(unittest.TestCase):
@@ -21,7 +22,7 @@ class LiveRestoreTest(unittest.TestCase):
         is_ruled_out = f'systemctl() {{ echo "ExecStart=dockerd {flags}"; }}' + live_restore.IS_RULED_OUT
         is_ruled_out = is_ruled_out.replace(" /etc/", f" {directory}/").replace(" /var/", f" {directory}/")
         with (mock.patch.multiple(live_restore, SETTINGS=str(path), IS_RULED_OUT=is_ruled_out),
-              mock.patch("setup.services.is_active", return_value=False)):
+              mock.patch("setup.base.services.is_active", return_value=False)):
             for step in live_restore.steps(machine.Machine()):
                 step.do()
             self.assertTrue(all(step.is_done() for step in live_restore.steps(machine.Machine())))

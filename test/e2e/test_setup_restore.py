@@ -15,9 +15,9 @@ from tiers import extended
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
-from setup import restore_copies, restore_owners, restore_settings
-from setup.machine import Failure
-from setup.restore_accounts import Ids
+from setup.base.machine import Failure
+from setup.restore import export_owners, offsite_copies, old_settings
+from setup.restore.unix_accounts import Ids
 
 TIER = "ci"
 
@@ -69,11 +69,11 @@ class RulesTest(unittest.TestCase):
         listing = [{"id": name, "time": f"2027-01-05T{time}",
                     "tags": ["aurora=1", "item=state", f"cluster={cluster}", f"jobs={jobs}"]}
                    for name, time, cluster, jobs in rows]
-        copies = restore_copies.parse_copies(json.dumps([*listing, {"id": "foreign"}]).encode())
-        self.assertEqual(restore_copies.choose_state(copies[:3], "").id, "newer")
-        self.assertEqual(restore_copies.choose_state(copies, "c").id, "other")
+        copies = offsite_copies.parse_copies(json.dumps([*listing, {"id": "foreign"}]).encode())
+        self.assertEqual(offsite_copies.choose_state(copies[:3], "").id, "newer")
+        self.assertEqual(offsite_copies.choose_state(copies, "c").id, "other")
         with self.assertRaisesRegex(Failure, "several clusters"):
-            restore_copies.choose_state(copies, "")
+            offsite_copies.choose_state(copies, "")
 
     def test_copies_come_from_the_newest_generation_and_from_where_it_began(self) -> None:
         second = ["generation=5000", "ancestors=0:2000"]  # restored with --at
@@ -82,11 +82,11 @@ class RulesTest(unittest.TestCase):
                 ("stale data", 9, "volume/a/b/c/1", [])]
         listing = [{"id": name, "time": f"1970-01-01T00:00:0{secs}Z",
                     "tags": ["aurora=1", f"item={item}", "cluster=a", *tags]} for name, secs, item, tags in rows]
-        copies = restore_copies.parse_copies(json.dumps(listing).encode())
-        state = restore_copies.choose_state(copies, "")
-        data = restore_copies.newest_data(copies, state)
+        copies = offsite_copies.parse_copies(json.dumps(listing).encode())
+        state = offsite_copies.choose_state(copies, "")
+        data = offsite_copies.newest_data(copies, state)
         self.assertEqual([copy.id for copy in (state, *data.values())], ["own", "began", "own data"])
-        self.assertEqual([copy.id for copy in restore_copies.passed_over(copies, state, data)],
+        self.assertEqual([copy.id for copy in offsite_copies.passed_over(copies, state, data)],
                          ["stale", "avoided", "stale data"])
 
     def test_only_the_roles_files_change_their_owner_and_damage_gets_no_end(self) -> None:
@@ -98,7 +98,7 @@ class RulesTest(unittest.TestCase):
                 tar.addfile(member, io.BytesIO(b"x" * 700))
 
         def rewrite(data: bytes, verifier: str, out: io.BytesIO) -> None:
-            restore_owners.copy(io.BytesIO(data), out, Ids(large, 5), Ids(9, large), ["sh", "-c", verifier])
+            export_owners.copy(io.BytesIO(data), out, Ids(large, 5), Ids(9, large), ["sh", "-c", verifier])
 
         rewrite(archive.getvalue(), "cat", out := io.BytesIO())
         with tarfile.open(fileobj=io.BytesIO(out.getvalue())) as tar:
@@ -116,7 +116,7 @@ class RulesTest(unittest.TestCase):
                     member = tarfile.TarInfo("file")
                     member.uid, member.gid = user, 5
                     tar.addfile(member)
-            return restore_owners.find_owner(io.BytesIO(archive.getvalue()), Ids(9, 5))
+            return export_owners.find_owner(io.BytesIO(archive.getvalue()), Ids(9, 5))
 
         self.assertEqual([owner(0, 0, 0, 7, 8, 8), owner(8, 8, 9), owner(0)], [Ids(8, 5), Ids(9, 5), None])
 
@@ -126,25 +126,25 @@ class RulesTest(unittest.TestCase):
                        "mass_failure_max_tasks": "0", "shiro_ini_path": "/run/aurora-scheduler/shiro.ini"}
         settings = b"MESOS_LOCAL=true\r\nEXTRA_SCHEDULER_ARGS=-reconciliation_initial_delay=5secs\r\n"
         files = {"files/etc/default/aurora-scheduler": settings, "flags/notify_config": b""}
-        state = restore_copies.State(b"", flags, files)
-        self.assertEqual(restore_settings.restored_flags(state, is_rehearsal=False),
+        state = offsite_copies.State(b"", flags, files)
+        self.assertEqual(old_settings.restored_flags(state, is_rehearsal=False),
                          own | {"notify_config": "/var/lib/aurora/restored/flags/notify_config"})
-        self.assertEqual(restore_settings.restored_flags(state, is_rehearsal=True),
+        self.assertEqual(old_settings.restored_flags(state, is_rehearsal=True),
                          {"reconciliation_initial_delay": "5secs"})
 
     def test_a_new_machine_keeps_its_firewall(self) -> None:
         old = b"FIREWALL=true\nOPEN_PORTS=5432\nLOCAL_FLAGS=--x\nFIREWALL=false\n"
-        state = restore_copies.State(b"", {}, {"files/etc/default/aurora-local": old})
+        state = offsite_copies.State(b"", {}, {"files/etc/default/aurora-local": old})
         for is_rehearsal, kept in (False, [b"OPEN_PORTS=5432", b"LOCAL_FLAGS=--x"]), (True, [b"LOCAL_FLAGS=--x"]):
-            lines = restore_settings.local_settings(state, {}, is_rehearsal).splitlines()
+            lines = old_settings.local_settings(state, {}, is_rehearsal).splitlines()
             self.assertEqual([line for line in lines if not line.startswith(b"#")], kept)
         own = {"FIREWALL": "false", "OPEN_PORTS": ""}
-        self.assertEqual(restore_settings.local_settings(state, own, False).splitlines()[-1], b'FIREWALL="false"')
+        self.assertEqual(old_settings.local_settings(state, own, False).splitlines()[-1], b'FIREWALL="false"')
 
     def test_the_flags_of_a_new_machine_follow_the_old_ones(self) -> None:
-        state = restore_copies.State(b"", {}, {"files/etc/default/aurora-local": b"LOCAL_FLAGS=--old\n"})
+        state = offsite_copies.State(b"", {}, {"files/etc/default/aurora-local": b"LOCAL_FLAGS=--old\n"})
         for present in "--own", "--old --own":
-            lines = restore_settings.local_settings(state, {"LOCAL_FLAGS": present}, False).splitlines()
+            lines = old_settings.local_settings(state, {"LOCAL_FLAGS": present}, False).splitlines()
             self.assertEqual(lines[-1], b'LOCAL_FLAGS="--old --own"')
 
     def test_a_job_that_is_created_at_the_last_moment_is_not_overwritten(self) -> None:

@@ -10,8 +10,8 @@ from unittest import mock
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
-from setup import machine
-from setup.machine import Failure, Machine
+from setup.base import machine
+from setup.base.machine import Failure, Machine
 
 TIER = "ci"
 

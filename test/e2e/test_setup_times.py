@@ -10,7 +10,7 @@ from unittest import mock
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
-from setup.times import time_ms
+from setup.base.times import time_ms
 
 
 class TimesTest(unittest.TestCase):

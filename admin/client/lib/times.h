@@ -1,4 +1,4 @@
-/* The one grammar of --since, --at and --expires. admin/setup/times.py reads the same, and test/data/times.txt has the
+/* The one grammar of --since, --at and --expires. admin/setup/base/times.py reads the same, and test/data/times.txt has the
  * examples for both. */
 #ifndef AURORA_ADMIN_CLIENT_LIB_TIMES_H
 #define AURORA_ADMIN_CLIENT_LIB_TIMES_H

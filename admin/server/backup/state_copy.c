@@ -17,7 +17,7 @@ enum { BLOCK_BYTES = 512, CHUNK_BYTES = 32 * 1024 };
 #define MAX_MEMBER_BYTES ((INT64_C(1) << 33) - 1)
 
 /* The flags that name a file with settings or keys. -offsite_file is not among them: the operator keeps that one.
- * A new one also belongs in FILE_FLAGS of admin/setup/mesos_schedulers.py. */
+ * A new one also belongs in FILE_FLAGS of admin/setup/cluster/schedulers.py. */
 static const enum flag_id file_flags[] = {
     FLAG_secrets_key_file, FLAG_shiro_ini_path,         FLAG_tls_cert,
     FLAG_tls_key,          FLAG_kerberos_server_keytab, FLAG_tier_config,

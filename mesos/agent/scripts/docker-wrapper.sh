@@ -174,7 +174,7 @@ restore_owner "$@"
 forget_deleted_volumes
 add_mount_options "$@" || exit 125 # as Docker does if it cannot run a container
 
-# The rules of a drill know a container on the host's network by this slice (admin/setup/restore_drill.py).
+# The rules of a drill know a container on the host's network by this slice (admin/setup/restore/drill.py).
 [[ ! -e /etc/aurora-setup/drill.nft ]] || options+=(--cgroup-parent=aurora.slice)
 
 # A job's own options come later, and win.

@@ -1,0 +1,1 @@
+"""What every subcommand uses: machines, steps, checks, settings and logins."""

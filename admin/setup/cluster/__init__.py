@@ -1,0 +1,1 @@
+"""A cluster on Mesos: its subcommands, and the parts that they share."""

@@ -1,0 +1,1 @@
+"""`restore`, and its parts."""
