@@ -216,7 +216,7 @@ $(B)/aurora-volume: $(VOLUME_PARTS)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_volume) -o $@
 # One executable zip file of the Python package.
 $(B)/aurora-edge: $(wildcard admin/edge/*.py)
-$(B)/aurora-setup: $(call files_below,admin/setup,*.py) admin/edge/text.py
+$(B)/aurora-setup: $(call files_below,admin/setup,*.py) admin/edge/text.py admin/addresses/policy.py
 $(B)/aurora-addresses: $(wildcard admin/addresses/*.py admin/edge/*.py)
 $(B)/aurora-edge $(B)/aurora-setup $(B)/aurora-addresses: $(B)/aurora-%:
 	@rm -rf $(OBJ)/$* && mkdir -p $(OBJ)/$* && tar -C admin -c $(^:admin/%=%) | tar -C $(OBJ)/$* -x

@@ -6,7 +6,7 @@ import threading
 import time
 
 from . import network
-from .wall import MAC_PREFIX
+from .policy import MAC_PREFIX
 
 EVERY_S = 10
 # A container's MAC addresses, and its directories, of which the sandbox is named after its task.

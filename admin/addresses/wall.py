@@ -1,4 +1,4 @@
-"""The rules of closed environments, as text for `nft -f`.
+"""The rules of closed environments, as text for `nft -f`. policy.py says who may call whom.
 
 A call is judged on the caller's machine, before it is translated: only there is the caller known, and only the address
 names the job. A container has its job in its MAC address (core/launch/wall.h), and a command its role in its user id.
@@ -10,18 +10,16 @@ import pwd
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
-from fnmatch import fnmatchcase
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from edge.containers import ALL_ADDRESSES
 
+from .policy import MAC_PREFIX, PUBLIC_PORTS, environment_of, matching, patterns_of
 from .rules import BRIDGES, DOCKER_BRIDGE, TABLE, Port, key_of, own_address
 from .state import Forward, Job, State, job_of
 
 BRIDGE_TABLE, IPV6_TABLE = "bridge aurora-addresses", "ip6 aurora-addresses"
-PUBLIC_PORTS = 80, 443, 8443  # those of the edge, and the scheduler's with logins
-MAC_PREFIX = "02:ae"
 IS_TASK = f"ether saddr & ff:ff:00:00:00:00 == {MAC_PREFIX}:00:00:00:00"
 IS_LOCAL, TRANSPORT = "fib daddr type { local, broadcast }", "meta l4proto { tcp, udp }"
 TASK_BRIDGES = "{ " + ", ".join(f'"{name}"' for name in BRIDGES) + " }"
@@ -93,10 +91,6 @@ class Targets:
         self.unbound_addresses |= other.unbound_addresses
 
 
-def environment_of(key: str) -> str:
-    return "/".join(key.split("/")[:2])
-
-
 def digest(caller: str) -> str:
     """Names of roles and environments never reach nftables."""
     return hashlib.sha256(caller.encode(errors="replace")).hexdigest()[:20]
@@ -149,15 +143,15 @@ def targets_by_pattern(state: State, targets: dict[str, Targets]) -> dict[str, T
     """The jobs that are open to the environments of each pattern. A job's own environment counts as one."""
     found: defaultdict[str, Targets] = defaultdict(Targets)
     for key, ways in targets.items():
-        for pattern in environment_of(key), *(state.jobs[key].allow if key in state.jobs else []):
+        for pattern in patterns_of(environment_of(key), state.jobs[key].allow if key in state.jobs else []):
             found[pattern].add(ways)
     return found
 
 
 def patterns_by_environment(state: State, patterns: Iterable[str]) -> dict[str, set[str]]:
+    # A pattern without `*` matches only itself, so no environment is compared with all others.
     wildcards = [pattern for pattern in patterns if "*" in pattern]
-    return {name: {name, *(pattern for pattern in wildcards if fnmatchcase(name, pattern))}
-            for name in set(map(environment_of, state.jobs))}
+    return {name: {name, *matching(name, wildcards)} for name in set(map(environment_of, state.jobs))}
 
 
 def patterns_by_role(state: State, by_environment: dict[str, set[str]]) -> dict[str, set[str]]:
@@ -214,9 +208,9 @@ def chains_of(state: State, site: Site) -> Chains:
 
     # Each caller has a chain, which accepts what it may call, and notes which job it may not.
     for callers, rest in (environments, "other_of_container"), (roles, "other_of_command"):
-        for caller, matching in sorted(callers.items()):
+        for caller, admitting in sorted(callers.items()):
             chains[f"{TABLE} from-{digest(caller)}"] = [
-                *(f"jump open-{digest(pattern)}" for pattern in sorted(matching)),
+                *(f"jump open-{digest(pattern)}" for pattern in sorted(admitting)),
                 f"{is_job} meta mark set {mark_of(caller)} update @refused {{ meta mark . ip daddr }} meta mark set 0",
                 f"{is_job} goto deny", f"goto {rest}"]
 

@@ -4,9 +4,11 @@ import argparse
 import json
 import re
 from collections.abc import Iterator, Sequence
-from fnmatch import fnmatchcase
+from functools import cache, partial
 from ipaddress import IPv4Network
 from typing import Any
+
+from addresses.policy import MAC_PREFIX, PUBLIC_PORTS, environment_of, matching, patterns_of
 
 from ..base import checks, client, settings
 from ..base.client import call
@@ -16,9 +18,7 @@ from ..cluster import fitness
 from . import addresses
 
 FLAG, PORTS_FLAG, ON, OFF = "closed_environments", "allowed_host_ports", "on", "off"
-MAC_PREFIX = "02:ae:"  # as in core/launch/wall.h, like the next line
-OWN_NETWORK = {"net", "network", "mac-address"}
-PUBLIC_PORTS = "80", "443", "8443"  # as in admin/addresses/wall.py
+OWN_NETWORK = {"net", "network", "mac-address"}  # as in core/launch/wall.h
 ALLOW = "aurora.allow"  # as in core/thrift/job_options.h
 RESTART_TIMEOUT_S = 86400
 KERNEL_CHECK = b"""
@@ -138,7 +138,7 @@ def choice_problems(here: Machine, options: argparse.Namespace) -> Iterator[str]
     """For `upgrade`. Closing may cut calls that jobs need, and staying open lets a preview reach production."""
     if options.closed_environments or is_chosen(here):
         return
-    environments = sorted({key.rpartition("/")[0] for key in job_configs(here)})
+    environments = sorted(set(map(environment_of, job_configs(here))))
     if len(environments) > 1:
         yield (f"its {len(environments)} environments, such as {environments[0]} and {environments[1]}, can call each "
                "other's jobs. Choose: `aurora-setup upgrade --closed-environments` closes them and restarts the "
@@ -171,10 +171,15 @@ def dns_labels(key: str) -> tuple[str, ...]:
     return tuple(re.sub("[_.]", "-", key.lower()).split("/"))
 
 
-def may_call(caller: str, called: tuple[str, ...], allowed: dict[tuple[str, ...], list[str]]) -> bool:
-    """called: the labels of a job. allowed: the patterns of each."""
-    environment = caller.rpartition("/")[0]
-    return called[:2] == dns_labels(environment) or any(fnmatchcase(environment, p) for p in allowed.get(called, []))
+def open_to(labels: tuple[str, ...], configs: dict[str, Any]) -> list[str]:
+    """The patterns that may call the job with these labels. A job that does not exist yet has no `allow`."""
+    found = []
+    for key, config in configs.items():
+        own = dns_labels(key)
+        if own[:2] == labels[:2]:
+            allow = [entry["value"] for entry in config.get("metadata", []) if entry["key"] == ALLOW and own == labels]
+            found += patterns_of(environment_of(key), allow[0].split(",") if allow else [])
+    return found
 
 
 def refused_calls(here: Machine, agents: Sequence[Machine], options: argparse.Namespace) -> Iterator[str]:
@@ -182,15 +187,15 @@ def refused_calls(here: Machine, agents: Sequence[Machine], options: argparse.Na
     own_addresses = {str(address.ip) for machine in agents for _, address in fitness.interfaces(machine)
                      if not address.is_loopback}
     allowed = flags_of(options).get(PORTS_FLAG, settings.flags(here).get(PORTS_FLAG, ""))
-    open_ports = {*PUBLIC_PORTS, *allowed.split(",")}
+    open_ports = {*map(str, PUBLIC_PORTS), *allowed.split(",")}
     configs = job_configs(here)
     domain = settings.flags(here).get("dns_domain", "aurora")
-    patterns = {dns_labels(key): entry["value"].split(",") for key, config in configs.items()
-                for entry in config.get("metadata", []) if entry["key"] == ALLOW}
+    patterns = cache(partial(open_to, configs=configs))
     name = re.compile(rf"([a-z0-9-]+)\.([a-z0-9-]+)\.([a-z0-9-]+)\.{re.escape(domain)}\b")
     for key, config in sorted(configs.items()):
         text = re.sub(r"\\+[nrt]", " ", json.dumps(config).lower())
-        if names := sorted({m[0] for m in name.finditer(text) if not may_call(key, m.groups()[::-1], patterns)}):
+        refused = {m[0] for m in name.finditer(text) if not matching(environment_of(key), patterns(m.groups()[::-1]))}
+        if names := sorted(refused):
             yield f"{key} names {', '.join(names)}. That call needs `allow` in the called job."
         if "docker" in config.get("container", {}) and (calls := calls_of_machines(text, own_addresses, open_ports)):
             yield f"{key} names {', '.join(calls)}. A call to a program of the machine needs --allow-host-ports."
