@@ -335,6 +335,7 @@ machine-image: all
 	@$(call install_missing,mmdebstrap)
 	@BUILD=$(abspath $(B)) $(PYTHON) -B test/lib/debian_image.py
 	@$(PYTHON) -B test/lib/releases.py HIDES_VOLUMES
+	@$(PYTHON) -B test/lib/releases.py RESETS_VOLUMES
 slow-checks:
 	+@$(SUBMAKE) check-layers tidy lint CHANGED=1
 	+@$(SUBMAKE) bench ONLY=work
@@ -539,8 +540,9 @@ pairs: deps-test $(if $(PACKAGES),all,deb) ## one server's life, in which operat
 include admin/packaging/downloads.mk
 version: ## print the version of what is built here
 	@echo $(VERSION)
+# The file VERSION of release 0.11.0 still has its suffix.
 tag: ## give the commit of the last release its tag
-	commit=$(if $(BUILD_TAG),HEAD,$(RELEASE_COMMIT)) && number=$$($(GIT) show $$commit:VERSION) && \
+	commit=$(if $(BUILD_TAG),HEAD,$(RELEASE_COMMIT)) && number=$$($(GIT) show $$commit:VERSION) && number=$${number%-dev} && \
 	    git tag -a -m "aurora-scheduler $$number" v$$number $$commit
 clean: ## remove build/
 	rm -rf build compile_commands.json

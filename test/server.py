@@ -421,7 +421,7 @@ make_server("", 8000, app).serve_forever()
         self.start_visitor("stranger", "")
 
         self.change_to(BUILD)
-        self.assertIn("OK: A rollback", self.type("aurora_admin check --rollback-to=0.10.0"))
+        self.assertIn("OK: A rollback", self.type("aurora_admin check --rollback-to=0.11.0"))
         self.change_to(last)
         self.change_to(BUILD)
         self.outside.run("touch /srv/enough; while systemctl -q is-active buyer; do sleep 0.2; done")

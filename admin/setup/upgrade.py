@@ -17,7 +17,7 @@ from .cluster import fitness, zookeeper
 from .cluster.inventory import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
 from .features import addresses, closed, edge, live_restore
 
-PREVIOUS_RELEASE = "0.10.0"  # the oldest whose programs work with ours
+PREVIOUS_RELEASE = "0.11.0"  # the oldest whose programs work with ours
 
 # A file of each package. A service is outdated if that file was installed after its start.
 SCHEDULER_PROGRAM, EDGE_PROGRAM = f"{PREFIX}/sbin/aurora-scheduler", f"{PREFIX}/bin/aurora-edge"
@@ -47,10 +47,8 @@ def running_version(machine: Machine) -> str:
 
 
 def precedes_previous_release(version: str) -> bool:
-    number, _, suffix = version.partition("-")
-    if number == PREVIOUS_RELEASE:
-        return suffix.startswith("dev")
-    return numbers(number) < numbers(PREVIOUS_RELEASE)
+    """Ignores the suffix, since the programs of release 0.11.0 call themselves 0.11.0-dev."""
+    return numbers(version.partition("-")[0]) < numbers(PREVIOUS_RELEASE)
 
 
 def age_problems(machine: Machine) -> Iterator[str]:

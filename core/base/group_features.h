@@ -6,11 +6,11 @@
 
 enum group_features {
     GROUP_FEATURES_NONE = 0,     /* Java Aurora, or a voter that has not reported yet */
-    GROUP_FEATURES_PREVIOUS = 7, /* PREVIOUS_RELEASE */
+    GROUP_FEATURES_PREVIOUS = 7, /* PREVIOUS_RELEASE, and also 0.10.0 */
     GROUP_FEATURES_OWN = 7,
 };
 
 /* The oldest release whose programs may run beside these. */
-#define PREVIOUS_RELEASE "0.10.0"
+#define PREVIOUS_RELEASE "0.11.0"
 
 #endif

@@ -52,23 +52,29 @@ class Leaders(unittest.TestCase):
     def test_an_older_leader_is_refused_before_any_change(self) -> None:
         self.c.rpc("applyJob", **JOB)
         quota = self.c.rpc("getQuota", ownerRole="www")["result"]
-        port = self.front("0.9.0")
+        port = self.front("0.10.0")
         for line, status in (("aurora job list", REFUSED), ("aurora status", REFUSED),
                              ("aurora job stop www/prod/web", REFUSED), ("aurora job run -", REFUSED),
                              ("aurora_admin set_quota local www 9 9GB 9GB", 1)):
             said = self.run_client(port, line, job=JOB | {"instances": 2}, status=status)
-            self.assertRegex(said, r"has release 0\.9\.0, .*Upgrade the schedulers to 0\.10\.0 first", line)
+            self.assertRegex(said, r"has release 0\.10\.0, .*Upgrade the schedulers to 0\.11\.0 first", line)
         self.assertEqual(self.c.rpc("getQuota", ownerRole="www")["result"], quota)
         self.assertEqual(len(self.c.tasks(statuses=["PENDING", "ASSIGNED", "STARTING", "RUNNING"])), 1)
 
     def test_the_previous_release_and_java_aurora_are_served(self) -> None:
-        for cpus, release in enumerate(("0.10.0", None), start=7):
+        for cpus, release in enumerate(("0.11.0", "0.11.0-dev-9-g1fefb5a8", None), start=6):
             port = self.front(release)
             self.run_client(port, f"aurora_admin set_quota local www {cpus} 9GB 9GB")
             self.assertRegex(self.run_client(port, "aurora quota get local/www"), f"quota +{cpus} ")
 
+    def test_a_drain_always_needs_consent_under_java_aurora(self) -> None:
+        port = self.front(None)
+        (agent,) = json.loads(self.run_client(self.c.scheduler.http_port, "aurora agent list --json"))[:1]
+        said = self.run_client(port, f"aurora agent drain {agent['host']}", status=4)
+        self.assertRegex(said, r"(?s)makes no plans.*--yes agrees")
+
     def test_this_release_is_known_without_a_further_request(self) -> None:
-        self.run_client(self.front("0.9.0", ("Aurora-Release",)), "aurora quota get local/www")
+        self.run_client(self.front("0.10.0", ("Aurora-Release",)), "aurora quota get local/www")
         self.assertEqual(self.paths, ["/api"])
 
 

@@ -231,14 +231,14 @@ class Scenario(AddressCluster):
         self.release("last")
         before = {key: one["Id"] for key, (_, one) in self.containers().items() if key in CALLERS}
         page = Path(ROOT, "docs/upgrading.md").read_text(encoding="utf-8").partition("## Rolling back")[2]
-        check, upgrade, status = "aurora_admin check --rollback-to=0.10.0", "sudo aurora-setup upgrade", "aurora status"
+        check, upgrade, status = "aurora_admin check --rollback-to=0.11.0", "sudo aurora-setup upgrade", "aurora status"
         self.assertEqual([command for command in (check, upgrade, status) if command not in page], [])
 
         self.assertIn("would keep all jobs", self.type(check))
         for machine in {self.server, *self.agents}:
             install_build(machine, Path(build_release(RELEASES[-1])))
         self.type(upgrade)
-        self.assertIn("build.version 0.10.0", self.type("curl -s --netrc-file ~/.aurora/passwords 127.0.0.1:8081/vars"))
+        self.assertIn("build.version 0.11.0", self.type("curl -s --netrc-file ~/.aurora/passwords 127.0.0.1:8081/vars"))
         wait_until(lambda: "No job needs attention" in self.type(status, check=False), DEADLINE_S, pause=2)
         self.assertEqual(before, {key: one["Id"] for key, (_, one) in self.containers().items() if key in CALLERS})
         self.check_wall()

@@ -13,7 +13,6 @@ from unittest import mock
 
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
-from releases import RELEASES, build_release
 from schedules import NOT_DUE
 from secured import write
 from tree import ROOT
@@ -37,11 +36,8 @@ def key(name: str) -> dict[str, str]:
 
 
 class Case(unittest.TestCase):
-    def build_of_scheduler(self) -> str:
-        return os.environ["BUILD"]
-
     def setUp(self) -> None:
-        self.c = self.enterContext(Cluster(self.build_of_scheduler(), start=False,
+        self.c = self.enterContext(Cluster(start=False,
                                            master_flags=["--agent-hostname=node", "--allocation-interval=100ms"]))
         self.c.scheduler.argv.append(f"-secrets_key_file={write(self.c.dir, 'key', 'A' * 43 + '=')}")
         self.c.start()
@@ -203,24 +199,6 @@ class RemovalTest(Case):
             remove_agent.await_service(removal, key("db"), placed, "")
             with self.assertRaisesRegex(machine.Failure, f"Instance {1 - placed} "):
                 remove_agent.await_service(removal, key("db"), 1 - placed, "")
-
-
-class SchedulerWithoutPlansTest(Case):
-    def build_of_scheduler(self) -> str:
-        return str(build_release(RELEASES[-1]))
-
-    def test_the_client_always_asks(self) -> None:
-        self.release(1)
-        self.release(2)
-        self.assertIn("www/prod/site would change.", self.aurora("app revert --dry-run www/prod/store"))
-        self.begin_migration(3)
-        for line in "app abort www/prod/store", "app revert --to 1 www/prod/store", "agent drain node":
-            self.assertRegex(self.aurora(line, status=4), r"(?s)makes no plans.*--yes agrees")
-        self.assertEqual((self.mode(), self.application()["activeRelease"]), ("NONE", 3))
-
-        self.aurora("app revert --yes --to 1 www/prod/store")
-        self.aurora("agent drain --yes --detach node")
-        self.assertEqual((self.mode(), self.application()["release"]), ("DRAINING", 4))
 
 
 if __name__ == "__main__":

@@ -52,12 +52,12 @@ class GoingBackTest(SecretsTest):
     def test_the_check_names_what_java_lacks(self):
         self.start()
         self.assertRegex(self.admin("check", "--rollback-to=java"), "^OK: ")
-        self.assertIn("0.10.0", self.admin("check", "--rollback-to=0.9.0", status=2))
+        self.assertIn("0.11.0", self.admin("check", "--rollback-to=0.10.0", status=2))
         self.set("token")
         self.use("web", "token")
         self.deploy("db", "sleep 999", "RUNNING", data={"size": "10 MB"})
         self.aurora("job", "stop", f"{self.ROLE}/prod/db")
-        self.assert_warnings("0.10.0")
+        self.assert_warnings("0.11.0")
 
         lost = ["www-data/token would be lost", "web would no longer start", "db would be lost"]
         self.assert_warnings("java", *lost, "would give the volume")

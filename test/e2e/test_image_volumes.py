@@ -19,7 +19,7 @@ from machines import Machines
 from official_images import add_postgres
 from production import Docker
 from real_mesos import START
-from releases import HIDES_VOLUMES, RELEASES, build_release
+from releases import HIDES_VOLUMES, RELEASES, RESETS_VOLUMES, build_release
 from task_client import DEADLINE_S
 from test_local_server import Case
 from tiers import in_ci
@@ -30,8 +30,6 @@ TIER = "full"
 ON_MESOS = "TEST_MESOS_BIN" in os.environ
 ENGINE = Engine("docker")
 IMAGE = "localhost/volumes:1"
-# The last release that gives a job with `data` anonymous volumes.
-RESETS_VOLUMES = "3b76c107"
 VOLUMES = "/srv/db", "/srv/deep/er/", "/srv/modules", "/srv-beside"
 IDLE = "trap exit TERM; sleep 9999 & wait"
 # Each start adds a line to a file in each VOLUME.
@@ -195,13 +193,8 @@ class AgentTest(TransferCase):
         expected = "lib/code:second lib/upload:own new:second settings:edited lib new settings 1234 1234"
         self.assertEqual(found, [expected.split()] * 2)
 
-        def rollback_report():
-            return self.aurora("check --rollback-to=0.10.0", program="aurora_admin", status=None)
-
-        wait_until(lambda: "db/0 would start without what it has written" in rollback_report(), DEADLINE_S, pause=1)
-        self.c.scheduler.kill9()
-        self.c.scheduler.start()
-        self.assertNotIn("OK: ", rollback_report())
+        # The last release's client asks for this before it goes back further.
+        self.wait(lambda: self.current("db").get("keepsImageFiles"), "the agent's report")
 
     def test_below_one_of_several_mounts_and_below_storage(self):
         self.start()
@@ -535,7 +528,7 @@ class ServerTest(Case):
 
 @unittest.skipIf(ON_MESOS, "it is about one server")
 class PackagesTest(one_server.ServerTest):
-    def test_an_upgrade_from_0_9_through_the_last_release_names_the_database_and_loses_no_row(self):
+    def test_an_upgrade_from_0_9_through_each_release_names_the_database_and_loses_no_row(self):
         self.server = self.enterContext(Machines()).add("server", one_server.SERVER, debian())
         install_build(self.server, Path(build_release(HIDES_VOLUMES)))
         self.type("sudo aurora-setup init && aurora secret set shop/prod/db <<<barley")
@@ -548,10 +541,11 @@ class PackagesTest(one_server.ServerTest):
         psql = "aurora task exec shop/prod/db/0 -- psql -U postgres -Atc"
         self.type(f"aurora job run db.json && {psql} 'create table orders as select generate_series(1, 500)'")
 
-        install_build(self.server)
-        self.assertIn("Install the packages of 0.10.0", self.type("sudo aurora-setup upgrade", 1))
-        install_build(self.server, Path(build_release(RELEASES[-1])))
-        self.type("sudo aurora-setup upgrade")
+        for release in RELEASES[RELEASES.index(RESETS_VOLUMES):]:
+            install_build(self.server)
+            self.assertIn("Install the packages of 0.11.0", self.type("sudo aurora-setup upgrade", 1))
+            install_build(self.server, Path(build_release(release)))
+            self.type("sudo aurora-setup upgrade")
 
         install_build(self.server)
         for option in "--dry-run", "":

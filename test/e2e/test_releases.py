@@ -11,15 +11,17 @@ import unittest
 from pathlib import Path
 
 import stored_expiring
+import stored_passwords
 import stored_peaks
 from checker import SEED, World, check, start_load
 from clock import shift_clock
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from interface import observe
-from releases import RELEASES, build_release, newest_changes
+from releases import RELEASES, build_release, newest_changes, number_of
 from schedules import NOT_DUE
 from stored_files import ENDS, all_tasks, archive_of, call
+from stored_passwords import deploy, guarded_paths
 from test_ha import FLAGS
 from test_stored_secrets import keyed_cluster
 from tiers import extended
@@ -115,8 +117,7 @@ class ReleasesTest(unittest.TestCase):
 
 
 class PasswordsTest(unittest.TestCase):
-    """The last release kept passwords in versions, and let no route inherit one."""
-    SITE = {"host": "shop.test", "certificate": "none"}
+    """Each of the two releases reads the records of the other."""
 
     def switch_to(self, build):
         self.c.scheduler.stop()
@@ -127,45 +128,25 @@ class PasswordsTest(unittest.TestCase):
         done = run_aurora(*words, env=client_env(self.c.scheduler.http_port), **options)
         return done.stdout + done.stderr
 
-    def deploy(self, name, route, **more):
-        return self.c.rpc("applyJob", job=f"www/prod/{name}", command="true", ports=["http"], cpus=0.1,
-                          routes=[self.SITE | route], **more)
-
-    def guarded_paths(self):
-        """Whether an edge demands a login, for each path that it serves."""
-        def table():
-            edge = {"name": "e", "httpPort": 80, "httpsPort": 443}
-            return self.c.rpc("getEdgeState", request={"edge": edge, "leaves": True}).get("result")
-
-        jobs = wait_until(table)["edgeState"]["jobs"]
-        return {r["path"]: "protectedPort" in r for job in jobs for r in job["routes"]}
-
-    def test_an_open_path_below_a_password_in_an_upgrade_and_back(self):
-        def is_undecided():
-            return self.c.scheduler.var("problems_route_undecided")
-
+    def test_passwords_outlast_an_upgrade_and_the_way_back(self):
         old = build_release(RELEASES[-1])
         self.c = self.enterContext(keyed_cluster(simulate=True))
         self.c.scheduler.argv[0] = f"{old}/aurora-scheduler"
         self.c.start()
         self.c.rpc("setSecret", role="www", name="site", value="ann:barley")
-        self.deploy("web", {"password": {"secret": "site"}})
-        self.deploy("hooks", {"path": "/hooks"})
-        wait_until(lambda: self.guarded_paths() == {"/": True, "/hooks": False})
+        deploy(self.c, "web", {"password": {"secret": "site"}})
+        deploy(self.c, "hooks", {"path": "/hooks", "password": "none"})
+        deploy(self.c, "api", {"path": "/api"})
+        guarded = {"/": True, "/hooks": False, "/api": True}
+        wait_until(lambda: guarded_paths(self.c) == guarded)
 
-        # The path keeps serving, and is a problem until its file decides.
+        # A new path inherits the password, and keeps it on the way back.
         self.switch_to(self.c.build)
-        wait_until(is_undecided)
-        self.assertEqual(self.guarded_paths(), {"/": True, "/hooks": False})
-        self.assertIn("is public, although its host", str(self.deploy("hooks", {"path": "/hooks"}, ram=33)))
-        self.assertEqual(self.deploy("hooks", {"path": "/hooks", "password": "none"})["responseCode"], "OK")
-        wait_until(lambda: not is_undecided())
-
-        # A new path inherits the password, which it would lose on the way back.
-        self.deploy("api", {"path": "/api"})
-        wait_until(lambda: self.guarded_paths() == {"/": True, "/hooks": False, "/api": True})
-        report = self.aurora("check", "--rollback-to=0.10.0", program="aurora_admin", status=1)
-        self.assertEqual(re.findall(r"(\S+) would become public", report), ["shop.test/api"])
+        self.assertEqual(guarded_paths(self.c), guarded)
+        deploy(self.c, "admin", {"path": "/admin"})
+        guarded["/admin"] = True
+        wait_until(lambda: guarded_paths(self.c) == guarded)
+        self.assertIn("OK: A rollback", self.aurora("check", f"--rollback-to={number_of(old)}", program="aurora_admin"))
 
         # The last release also reads the records of a stopped job's port, and of a secret's earlier values.
         self.c.rpc("applyJob", job="www/prod/db", command="true", ports={"sql": {"host": 31000}}, cpus=0.1)
@@ -174,31 +155,17 @@ class PasswordsTest(unittest.TestCase):
         for value in "bob:oats", "eve:rye":
             self.aurora("secret", "set", "www/site", input=value)
         self.switch_to(old)
-        self.assertEqual(self.guarded_paths(), {"/": True, "/hooks": False, "/api": False})
+        self.assertEqual(guarded_paths(self.c), guarded)
+        self.aurora("secret", "restore", "www/site")
 
-        # This snapshot has none of the new records.
         self.assertEqual(self.c.rpc("snapshot")["responseCode"], "OK")
         self.switch_to(self.c.build)
-        wait_until(is_undecided)
-        self.assertEqual(self.guarded_paths(), {"/": True, "/hooks": False, "/api": False})
+        self.assertEqual(guarded_paths(self.c), guarded)
+        self.assertFalse(self.c.scheduler.var("problems_route_undecided"))
 
 
 # What the last release had and this version lacks, with the name under which the changelog gives the upgrade step.
-REMOVED = {
-    "flag -api_v1_errors_as_200": "-api_v1_errors_as_200",
-    "default -api_v1_errors_as_200=false": "-api_v1_errors_as_200",
-    "metric flag_api_v1_errors_as_200": "-api_v1_errors_as_200",
-    "metric flag_sla_drain_waits_if_blocked": "-sla_drain_waits_if_blocked",
-    "flag -sla_drain_waits_if_blocked": "-sla_drain_waits_if_blocked",
-    "default -sla_drain_waits_if_blocked=false": "-sla_drain_waits_if_blocked",
-    "default -await_shared_directories=false": "-await_shared_directories",
-    "subcommand aurora-scheduler log set-quorum": "set-quorum",
-    "subcommand aurora-scheduler log new-replica": "new-replica",
-    "metric problems_data_outside_volume": "data_outside_volume",
-    "field aurora app history www/prod/store --json .releases[].jobs[].restartId str": "restartId",
-    **{f"option mesos-local --{name}": f"--{name}"
-       for name in ("advertise-ip", "advertise-port", "burst-limit", "offer-timeout")},
-}
+REMOVED = {}
 
 
 def recorded_interface():
@@ -212,7 +179,7 @@ class InterfaceTest(unittest.TestCase):
         self.assertEqual(recorded - observe(os.environ["BUILD"]), set(REMOVED))
         self.assertEqual([name for name in REMOVED.values() if name not in newest_changes()], [])
 
-    def check_pairing(self, *programs, agrees=False):
+    def check_pairing(self, *programs):
         """These programs are the last release's, and the others today's. Its commands have their recorded results."""
         build = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name in "aurora", "aurora_admin", "aurora-scheduler", "mesos-local":
@@ -220,7 +187,7 @@ class InterfaceTest(unittest.TestCase):
 
         of_clients = {fact for fact in recorded_interface() if re.match(r"(exit \d+|field) aurora(_admin)? ", fact)}
         self.assertGreater(len(of_clients), 100)
-        self.assertEqual(of_clients - observe(build, agrees), set())
+        self.assertEqual(of_clients - observe(build), set())
 
     @extended
     def test_the_last_client_works_with_this_scheduler(self):
@@ -228,7 +195,7 @@ class InterfaceTest(unittest.TestCase):
 
     @extended
     def test_this_client_works_with_the_last_scheduler(self):
-        self.check_pairing("aurora-scheduler", agrees=True)
+        self.check_pairing("aurora-scheduler")
 
 
 class StoredDataTest(unittest.TestCase):
@@ -264,6 +231,19 @@ class StoredDataTest(unittest.TestCase):
                                    check=True)
                     c.master.start()
                     self.check_files(c)
+
+    def test_a_path_that_0_10_has_left_open_below_a_password_serves_until_its_file_decides(self):
+        c = self.enterContext(stored_expiring.new_cluster())
+        subprocess.run(["tar", "-xf", stored_passwords.archive_of("3b76c107"), "-C", c.dir, "--no-same-owner"], check=True)
+        c.start()
+        wait_until(lambda: c.scheduler.var("problems_route_undecided"))
+        self.assertEqual(guarded_paths(c), {"/": True, "/hooks": False})
+        self.assertIn("is public, although its host", str(deploy(c, "hooks", {"path": "/hooks"}, ram=33)))
+        self.assertEqual(deploy(c, "hooks", {"path": "/hooks", "password": "none"})["responseCode"], "OK")
+        wait_until(lambda: not c.scheduler.var("problems_route_undecided"))
+
+        deploy(c, "api", {"path": "/api"})
+        wait_until(lambda: guarded_paths(c) == {"/": True, "/hooks": False, "/api": True})
 
     def check_usage(self, c, archive, key):
         """Starts c on the archive's files, ten minutes after they were written."""

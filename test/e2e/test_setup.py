@@ -201,14 +201,14 @@ class InitTest(ServerTest):
         version = self.server.run("aurora-scheduler -version").stdout.split()[1]
         program = Path(os.environ["BUILD"], "aurora-scheduler").read_bytes()
         old = Path(self.enterContext(tempfile.TemporaryDirectory(dir=os.environ["BUILD"])), "aurora-scheduler")
-        old.write_bytes(program.replace(version.encode(), b"0.9.0-".ljust(len(version), b"x")))
+        old.write_bytes(program.replace(version.encode(), b"0.10.0-".ljust(len(version), b"x")))
         self.server.run(f"install {old.resolve()} /usr/sbin/aurora-scheduler; systemctl restart aurora-scheduler")
         install_build(self.server)
 
         before = self.files(), self.pids()
         refusal = self.server.run("SUDO_USER=ops aurora-setup upgrade", check=False)
         self.assertEqual(refusal.returncode, 1)
-        self.assertRegex(refusal.stdout, "nothing was changed.*\n.* it runs 0.9.0.* Install the packages of 0.10.0")
+        self.assertRegex(refusal.stdout, "nothing was changed.*\n.* it runs 0.10.0.* Install the packages of 0.11.0")
         self.assertEqual((self.files(), self.pids()), before)
 
     def is_closed(self) -> bool:
@@ -221,9 +221,11 @@ class InitTest(ServerTest):
             self.assertEqual(p.returncode, status, p.stdout)
             return p.stdout
 
+        # Releases before 0.11.0 stored no choice, and 0.11.0 has asked only if there were several environments.
         install_build(self.server, Path(build_release(RELEASES[-1])))
-        self.init()
+        self.init("--closed-environments=off")
         self.run_listener()
+        self.server.run("sed -i /^-closed_environments=/d /etc/aurora-setup/*.flags; systemctl restart aurora-scheduler")
         install_build(self.server)
         upgrade("--dry-run")
 

@@ -8,6 +8,7 @@ import shlex
 import unittest
 
 from debian_image import BUILD, install_build
+from releases import number_of
 from restored_shop import serve_repository
 from setup_cluster import SERVERS
 from visited_cluster import VisitedCluster
@@ -43,8 +44,7 @@ class LifeTest(VisitedCluster):
     def test_2_the_way_back_restarts_no_task(self) -> None:
         """The list of docs/upgrading.md, and then the upgrade once more."""
         tasks = self.running()
-        last_version = (self.first_build.parent / "VERSION").read_text().strip()
-        self.assertIn("OK: A rollback", self.type(f"aurora_admin check --rollback-to={last_version}"))
+        self.assertIn("OK: A rollback", self.type(f"aurora_admin check --rollback-to={number_of(self.first_build)}"))
         for build in self.first_build, BUILD:
             for machine in self.machines.values():
                 install_build(machine, build)

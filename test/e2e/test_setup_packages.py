@@ -45,7 +45,7 @@ class PackagesTest(VisitedCluster):
         self.change_to(BUILD)
 
     def test_3_the_way_back_restarts_no_task(self) -> None:
-        self.assertIn("OK: A rollback", self.type("aurora_admin check --rollback-to=0.10.0"))
+        self.assertIn("OK: A rollback", self.type("aurora_admin check --rollback-to=0.11.0"))
         self.change_to(self.first_build)
 
     def test_4_the_copies_of_the_last_release_outlast_every_machine(self) -> None:

@@ -53,7 +53,7 @@ class CloneTest(unittest.TestCase):
             subprocess.run(["dpkg", "--compare-versions", older, "lt", newer], check=True)
 
         make("tag", cwd=self.clone)
-        number = git("show", f"{RELEASES[-1]}:VERSION", cwd=self.clone)
+        number = git("show", f"{RELEASES[-1]}:VERSION", cwd=self.clone).removesuffix("-dev")
         self.assertEqual(git("tag", "--points-at", RELEASES[-1], cwd=self.clone), f"v{number}")
 
         shutil.rmtree(f"{self.clone}/.git")

@@ -41,7 +41,7 @@ READS = {
     "aurora token list": [""],
     "aurora sla get-task-up-count": ["WEB"],
     "aurora sla get-job-uptime": ["WEB"],
-    "aurora_admin check": ["", "--rollback-to 0.10.0", "--rollback-to java =1"],
+    "aurora_admin check": ["", "--rollback-to 0.11.0", "--rollback-to java =1"],
     "aurora_admin query": ["--force"],
     "aurora_admin get_scheduler": [""],
     "aurora_admin scheduler_list_backups": [""],

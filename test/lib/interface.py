@@ -192,15 +192,15 @@ def observe_metrics(c):
     return {f"metric {name}" for name in [*c.scheduler.vars(), *prometheus] if not LOCAL_METRIC.match(name)}
 
 
-def observe_command(c, command, *options):
-    p = run(c, *command.split(), *options)
+def observe_command(c, command):
+    p = run(c, *command.split())
     facts = {f"exit {p.returncode} {command}"}
     if command.startswith("aurora-scheduler log"):  # JSON lines, whose contents depend on timing
         return facts | {f"field {command} .{name}" for line in p.stdout.splitlines()[:1] for name in json.loads(line)}
     return facts | fields_of_text(command, p.stdout)
 
 
-def observe_clients(c, agrees):
+def observe_clients(c):
     for name, text in [("job.json", '{"command": "sleep 999"}'), ("bad.json", '{"comand": 1}')]:
         with open(os.path.join(c.dir, name), "w") as f:
             f.write(text)
@@ -212,8 +212,7 @@ def observe_clients(c, agrees):
     facts = observe_subcommands(c, "aurora") | observe_subcommands(c, "aurora_admin")
     for program, commands in [("aurora", CLIENT_COMMANDS + APPLICATION_COMMANDS), ("aurora_admin", ADMIN_COMMANDS)]:
         for command in commands:
-            options = ["--yes"] if agrees and "app revert" in command else []
-            facts |= observe_command(c, f"{program} {command.strip()}", *options)
+            facts |= observe_command(c, f"{program} {command.strip()}")
     return facts
 
 
@@ -242,8 +241,7 @@ def reconcile(c):
     return c.scheduler.var("task_delivery_delay_SOURCE_MASTER_events")
 
 
-def observe(build, agrees=False):
-    """agrees: reverts get --yes, which the client demands if its scheduler makes no plans."""
+def observe(build):
     with Cluster(build, agents=3, simulate=True) as c:
         facts = observe_help(c) | observe_calls(c, SETUP_CALLS)
         c.wait_statuses(["RUNNING"] * 2, jobName="web")
@@ -252,7 +250,7 @@ def observe(build, agrees=False):
         facts |= observe_calls(c, CALLS)
         wait_until(lambda: reconcile(c), 60, pause=0.2, what="the reconciliation")
         facts |= observe_metrics(c) | observe_pages(c)
-        return facts | observe_clients(c, agrees) | observe_exits(c)
+        return facts | observe_clients(c) | observe_exits(c)
 
 
 if __name__ == "__main__":

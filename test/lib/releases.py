@@ -13,11 +13,18 @@ from pathlib import Path
 
 from tree import ROOT, make
 
-# 0.0.1, and 0.1.0 to 0.10.0
+# 0.0.1, and 0.1.0 to 0.11.0. The file VERSION of 0.11.0 still has its suffix, so its programs say 0.11.0-dev.
 RELEASES = ["e575142", "d9c16ad", "679e382", "fef203dd", "2f11a93a", "a42172af", "4f9a4cfc", "0a334dae", "394f7f58",
-            "2a6c8ca1", "3b76c107"]
+            "2a6c8ca1", "3b76c107", "1fefb5a8"]
 # 0.9.0, the last whose containers keep files in anonymous volumes. The rescue of those files is tested on real ones.
 HIDES_VOLUMES = "2a6c8ca1"
+# 0.10.0, the last that gives a job with `data` anonymous volumes.
+RESETS_VOLUMES = "3b76c107"
+
+
+def number_of(build):
+    """The number of the release that build_release() has built there."""
+    return Path(build).with_name("VERSION").read_text(encoding="ascii").strip().removesuffix("-dev")
 
 
 def newest_changes():
@@ -59,5 +66,5 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
 
 
 if __name__ == "__main__":
-    build_release({"LAST": RELEASES[-1], "HIDES_VOLUMES": HIDES_VOLUMES}[sys.argv[1] if sys.argv[1:] else "LAST"],
-                  targets=sys.argv[2:] or ["all"])
+    NAMED = {"LAST": RELEASES[-1], "HIDES_VOLUMES": HIDES_VOLUMES, "RESETS_VOLUMES": RESETS_VOLUMES}
+    build_release(NAMED[sys.argv[1] if sys.argv[1:] else "LAST"], targets=sys.argv[2:] or ["all"])

@@ -365,69 +365,10 @@ static void find_losses_under_java(struct check *c)
     check_note(c, "Some job fields would be ignored; see docs/migrating.md.");
 }
 
-/* The previous release mounts by the names in a config, and leaves a VOLUME with files of the image to Docker. */
-static void find_unmounted_files(struct check *c, const struct api_persistent_volume *v)
-{
-    if (v->spare || v->lost || v->state != API_VOLUME_STATE_READY) return;
-
-    const char *name = data_name(c->cluster, v->job, v->instance);
-    if (v->remapped)
-        check_warning(c,
-                      "%s would start without some of its files. Give each path of its volume the name in "
-                      "\"data.mounts\" that it had when it was added.",
-                      name);
-    if (v->keeps_image_files)
-        check_warning(c,
-                      "%s would start without what it has written to a VOLUME in which its image has files. The "
-                      "next upgrade brings that back.",
-                      name);
-    if (!v->has_keeps_image_files) check_unknown(c, "The agent %s has not reported the volume of %s.", v->host.p, name);
-}
-
-static void find_in_mounts(struct check *c)
-{
-    const struct api_volumes_result *all =
-        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
-    for (uint32_t i = 0; all && i < all->n_volumes; i++) find_unmounted_files(c, &all->volumes[i]);
-}
-
-/* Whether the job's own file gives the route a password. */
-static bool names_own_password(const struct api_job_summary_result *jobs, const struct api_route_status *r)
-{
-    for (uint32_t i = 0; i < jobs->n_summaries; i++) {
-        const struct api_job_configuration *job = jobs->summaries[i].job;
-        if (!job || !job->key || !job_key_eq(job->key, r->job)) continue;
-
-        const struct api_route *own =
-            route_serving(task_routes(job->task_config, &client.arena), r->route->host, r->route->path);
-        return own && route_password_in(own, r->job->environment).p;
-    }
-    return false;
-}
-
-/* The previous release knows only the passwords in a job's config, and lets no route inherit one. */
-static void find_inherited_passwords(struct check *c)
-{
-    const struct api_routes_result *all =
-        ask(c, API_METHOD_LIST_ROUTES, &(struct api_list_routes_args){ 0 }).routes_result;
-    const struct api_job_summary_result *jobs =
-        ask(c, API_METHOD_GET_JOB_SUMMARY, &(struct api_get_job_summary_args){ 0 }).job_summary_result;
-    for (uint32_t i = 0; all && jobs && i < all->n_routes; i++) {
-        const struct api_route_status *r = &all->routes[i];
-        if (!r->needs_password || r->served_by || names_own_password(jobs, r)) continue;
-        check_warning(c, "%s would become public. Give it a route with a \"password\" in the file of %s.",
-                      route_text(r->route, &client.arena), job_text(c->cluster->name, r->job));
-    }
-}
-
 void check_rollback(struct check *c)
 {
-    bool has_leader = check_finds_leader(c), is_to_java = strcmp(chosen, "java") == 0;
-    if (has_leader && is_to_java) find_losses_under_java(c);
-    if (has_leader && !is_to_java) {
-        find_in_mounts(c);
-        find_inherited_passwords(c);
-    }
+    /* The previous release keeps all that this one stores, so only Java Aurora loses anything. */
+    if (check_finds_leader(c) && strcmp(chosen, "java") == 0) find_losses_under_java(c);
 
     check_print_answer(c, textf("A rollback to %s would keep all jobs, secrets and data.", chosen),
                        textf("The cluster is not ready for a rollback to %s.", chosen));

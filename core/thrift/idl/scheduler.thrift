@@ -318,7 +318,7 @@ struct PersistentVolume {
   61: optional map<string, string> formerLayout
   /** Its instance's mounts differ from those that its config names. */
   62: optional bool remapped
-  /** Not stored: it has a VOLUME in which the job's image has files. Unset if that is not known. */
+  /** Not stored: it has a VOLUME in which the job's image has files. Unset if that is not known. The client of 0.11.0 reads it. */
   63: optional bool keepsImageFiles
 }
 
