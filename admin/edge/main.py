@@ -9,14 +9,13 @@ import socket
 import threading
 import time
 from collections.abc import Callable
-from pathlib import Path
 
 from . import certificates, figures, reach, watcher
 from .access_log import AccessLog, make_room_for_start
 from .config import FAILURES_SOCKET, LOG_SOCKET, Settings
 from .connections import own_capacity
 from .edge import Edge
-from .files import enter_directory, replace_file
+from .files import enter_directory
 from .follower import RETRY_S
 from .haproxy import STOP_S, HAProxy, find_master
 from .log_reader import LogReader
@@ -43,7 +42,6 @@ THREADS: dict[str, Callable[[Edge], None]] = {
     "probes": lambda edge: edge.probes.run(edge.stopping),
 }
 RESTART_S, CHECK_S = 5, 0.5
-PID_FILE = Path("edge.pid")  # without it, the unit of release 0.10.0 would stop HAProxy on the way back
 
 
 def keep_running(edge: Edge, name: str, run: Callable[[Edge], None]) -> None:
@@ -143,9 +141,6 @@ def serve(options: argparse.Namespace) -> None:
 
     edge.state = read_state_file(read_state)
     make_room_for_start()
-    if options.keep_haproxy:
-        with contextlib.suppress(OSError):  # a full disk must not keep the sites down
-            replace_file(PID_FILE, f"{os.getpid()}\n", durable=False)
     notify_address = os.environ.pop("NOTIFY_SOCKET", "")
     if not edge.state and (received := await_first_state(edge, signals, notify_address)):
         # An earlier edge may have left HAProxy running.

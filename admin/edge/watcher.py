@@ -40,19 +40,18 @@ class Watcher(Follower[Job]):
         self.reported_idle: set[str] = set()  # stopping tasks that need no further report
         self.newly_idle: list[str] = []
         self.wait_s: float = WAIT_S
-        self.is_asked_for_reach = False  # the scheduler takes unreachedTasks
-        self.is_asked_for_load = False  # it takes fullAt
+        self.is_current = False  # its last call has brought a last page, which it has accepted
         self.applied_at = 0.0  # the last change
 
     def unreached_tasks(self) -> set[str] | None:
-        """None unless HAProxy has all changes, and the scheduler takes the report."""
+        """None unless HAProxy has all changes up to the cursor."""
         state = self.edge.state
         if not state or state.jobs != self.jobs or self.edge.errors.keys() & {"routes", "jobs", "feed"}:
             return None
         nameless = {endpoint.task_id for job in state.jobs.values() for endpoint in job.endpoints
                     if endpoint.agent not in state.addresses}
         unreached = nameless | self.edge.reach.unreached_tasks(self.edge.backends().values())
-        return unreached if self.is_asked_for_reach and len(unreached) <= UNREACHED_TASKS_PER_CALL else None
+        return unreached if self.is_current and len(unreached) <= UNREACHED_TASKS_PER_CALL else None
 
     def next_request(self) -> dict[str, Any]:
         errors = self.edge.errors.copy()
@@ -72,11 +71,11 @@ class Watcher(Follower[Job]):
             request["unreachablePorts"] = self.edge.reach.report
         if unreached is not None:
             request["unreachedTasks"] = sorted(unreached)
-        if self.edge.full_at and self.is_asked_for_load:
+        if self.edge.full_at:
             request["fullAt"] = self.edge.full_at
 
-        # Should this call fail, the next may go to a scheduler that does not know these fields.
-        self.is_asked_for_reach = self.is_asked_for_load = False
+        # The next call may be for a further page, whose cursor is ahead of what HAProxy has.
+        self.is_current = False
         return request
 
     def merge(self, jobs: dict[str, Job], page: Any) -> None:
@@ -101,8 +100,7 @@ class Watcher(Follower[Job]):
     def accept(self, jobs: dict[str, Job], last_page: Any) -> None:
         self.edge.report("jobs", next(iter(self.unreadable.values()), None))
         self.certificates_mark = last_page["certificatesMark"]
-        self.is_asked_for_reach = last_page.get("takesUnreachedTasks", False)
-        self.is_asked_for_load = last_page.get("takesFullAt", False)
+        self.is_current = True
         self.fetch_logins(jobs)
 
     def fetch_logins(self, jobs: dict[str, Job]) -> None:

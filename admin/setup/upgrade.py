@@ -92,7 +92,7 @@ def check_cluster(cluster: Cluster, servers: list[Machine], edges: list[Machine]
         found[machine] += [version_problems(machine, version, is_server=True), mesos_problems(machine, "master")]
     for machine in agents:
         found[machine] += [fitness.member(machine), version_problems(machine, version, is_server=False),
-                           mesos_problems(machine, "agent"), fitness.executor_tokens(machine)]
+                           mesos_problems(machine, "agent")]
     for machine in [*servers, *agents]:
         found[machine].append(zookeeper.port_problems(cluster, machine))
     for machine in edges:

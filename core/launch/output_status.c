@@ -58,7 +58,7 @@ struct output_status output_status_parse(struct str line, int64_t now_secs)
 
 void volume_line_write(struct buf *out, struct volume_line volume)
 {
-    /* These have lines of their own, which release 0.10.0 skips. */
+    /* Each further fact gets a line of its own, since a reader skips the lines that it does not know. */
     if (volume.keeps_image_files) buf_addf(out, "%.*s image-files\n", STR_ARG(volume.id));
     if (volume.empty.n) buf_addf(out, "%.*s empty %.*s\n", STR_ARG(volume.id), STR_ARG(volume.empty));
     buf_addf(out, "%.*s %19lld bytes\n", STR_ARG(volume.id), (long long)volume.used_bytes);

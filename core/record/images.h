@@ -2,7 +2,7 @@
  *
  * A tag may come to name another image. So a release resolves the name once, and the config gets the result beside
  * that name (core/thrift/release_marks.h): the image's id, and its digest if it came from the name's registry. The
- * version has a copy, which is all that release 0.10 writes and reads.
+ * version has a copy, which is all that release 0.10 has stored.
  *
  * Any agent can pull an image by its digest. An id names an image only on the machine that has it, so in a cluster a
  * version without a digest launches its name. Jobs outside applications have no resolved images. */

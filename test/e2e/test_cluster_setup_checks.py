@@ -64,7 +64,7 @@ class ChecksTest(unittest.TestCase):
         m.run("install -D /dev/stdin /etc/aurora-zookeeper/zoo.cfg <<<server.1=10.0.0.1:2888:3888\n"
               "echo ZK_ENDPOINTS=aurora1:2181 >>/etc/default/aurora-scheduler")
         for command in INIT, "aurora-setup add-servers aurora2 aurora3", "aurora-setup replace-server aurora2":
-            self.assert_refused(m, command, "ZK_ENDPOINTS names port 2181", "`aurora-setup upgrade` of 0.10.0")
+            self.assert_refused(m, command, "ZK_ENDPOINTS names port 2181", "Open port 12181")
 
 
 class OtherServersTest(unittest.TestCase):
@@ -75,14 +75,6 @@ class OtherServersTest(unittest.TestCase):
             fcntl.flock(lock, fcntl.LOCK_EX)
             self.assertIn("another aurora-setup", next(fitness.no_other_run(other)))
             self.assertEqual(list(fitness.no_other_run(Machine())), [])
-
-    def test_an_executor_with_the_credentials_of_the_cluster_needs_a_drain(self):
-        for check, name, value in (
-                (fitness.executor_tokens, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN", "a"),
-                (fitness.executor_certificates, "LIBPROCESS_SSL_CA_FILE", "/run/aurora-mesos-agent/trusted.pem")):
-            self.assertEqual(list(check(Machine())), [])
-            with subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE, env={"MESOS_EXECUTOR_ID": "a", name: value}):
-                self.assertIn("Drain this agent", next(check(Machine())))
 
     def test_init_restarts_no_scheduler_that_the_majority_needs(self):
         self.enterContext(mock.patch("setup.cluster.fitness.accepts", return_value=False))

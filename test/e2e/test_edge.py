@@ -69,7 +69,7 @@ class FakeScheduler(http.server.ThreadingHTTPServer):
             patience = min(request.get("waitMs", 0) / 1000, 1)
             self.changed.wait_for(lambda: request.get("cursor") != str(self.version), patience)
             return {"cursor": str(self.version), "isReset": True, "more": False, "frameworkId": "one",
-                    "takesFullAt": True, "certificatesMark": str(len(self.certificates)),
+                    "certificatesMark": str(len(self.certificates)),
                     "jobs": [{"job": f"www/prod/{name}", **job} for name, job in self.jobs.items()]}
 
     def publish(self, **jobs):

@@ -165,7 +165,9 @@ class PasswordsTest(unittest.TestCase):
 
 
 # What the last release had and this version lacks, with the name under which the changelog gives the upgrade step.
-REMOVED = {}
+REMOVED = {f"schema {field}": field.partition(".")[2]
+           for field in ("EdgeState.takesStrayErrors", "EdgeState.takesUnreachablePorts", "AddressState.takesReports",
+                         "AddressState.takesUnconfinedTasks")}
 
 
 def recorded_interface():

@@ -158,18 +158,6 @@ const struct verb app_status = {
 
 /* ---- history ---- */
 
-static enum status complete_release(struct cluster *c, struct api_release *r)
-{
-    struct api_get_release_args args = { .application = &o.key.job };
-    THRIFT_SET(&args, number, r->number);
-    THRIFT_SET(&args, with_changes, true);
-
-    const struct api_release_result *result;
-    enum status st = release_call(c, API_METHOD_GET_RELEASE, &args, RPC_REPEAT, &result);
-    if (!st) *r = *result->release;
-    return st;
-}
-
 static void print_changes(const struct api_release *r)
 {
     if (r->failure || r->replaced_by) printf("  %s\n", one_line(r->summary));
@@ -187,10 +175,6 @@ static enum status history(struct cluster *c)
 {
     const struct api_application *app;
     enum status st = application_fetch(c, o.key.job, true, &app);
-
-    /* Release 0.10.0 ignores withChanges. */
-    for (uint32_t i = 0; !st && i < app->n_releases; i++)
-        if (!app->releases[i].n_jobs) st = complete_release(c, &app->releases[i]);
     if (st) return st;
 
     if (client.json) return print_json(&api_application_desc, app);

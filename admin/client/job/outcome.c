@@ -6,16 +6,6 @@
 
 enum { POLL_MS = 500 };
 
-/* The previous release gives no verdict. */
-static enum api_service_outcome outcome_of_old_leader(const struct api_job_status_result *s, int32_t most_watch_ms)
-{
-    bool is_watched = s->steady_ms >= most_watch_ms || s->steady_ms >= s->watch_ms;
-    if (!s->is_service || !s->active || (s->available > s->failing && is_watched)) return API_SERVICE_OUTCOME_WORKS;
-
-    bool may_recover = s->may_recover || s->reason_code == API_JOB_REASON_CRASHED;
-    return s->failing && !may_recover ? API_SERVICE_OUTCOME_FAILS : API_SERVICE_OUTCOME_UNDECIDED;
-}
-
 enum status outcome_ask(struct cluster *c, struct outcome_question q, struct arena *a,
                         const struct api_job_status_result **ret)
 {
@@ -29,13 +19,9 @@ enum status outcome_ask(struct cluster *c, struct outcome_question q, struct are
     struct api_get_job_status_args args = { .job = &job, .wait = &wait };
     enum status st = rpc_ask(c, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, a, &r);
     if (st) return st;
-    struct api_job_status_result *s = r->result->job_status_result;
-    if (!s) return fail_without_result();
+    const struct api_job_status_result *s = r->result->job_status_result;
+    if (!s || !s->has_outcome) return fail_without_result();
 
-    if (!s->has_outcome) {
-        s->outcome = outcome_of_old_leader(s, q.most_watch_ms);
-        s->outcome_reason = s->summary;
-    }
     *ret = s;
     return STATUS_OK;
 }

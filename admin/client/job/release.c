@@ -305,16 +305,6 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
     return st ? st : show_outcome(c, &result, goal);
 }
 
-/* For a scheduler that makes no plans. */
-static void print_reverted_jobs(const struct api_release *r)
-{
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        bool stays = j->action == API_RELEASE_ACTION_NONE || j->state == API_RELEASE_JOB_STATE_KEPT;
-        const char *change = j->action == API_RELEASE_ACTION_STOP ? "stop" : "change";
-        printf("%s would %s.\n", job_key_text(j->key, &client.arena).p, stays ? "stay as it is" : change);
-    }
-}
-
 static enum status preview_revert(struct api_response *dry)
 {
     const struct api_release_result *result;
@@ -325,7 +315,6 @@ static enum status preview_revert(struct api_response *dry)
     if (client.json) return print_json(&api_release_result_desc, result);
     printf("Would revert to release %d.\n", result->release->reverts_to);
     plan_print_steps(dry->plan);
-    if (!dry->plan) print_reverted_jobs(result->release);
     return STATUS_OK;
 }
 

@@ -35,7 +35,6 @@ enum status plan_show(struct cluster *c, enum api_method method, const void *arg
     enum status st = rpc_dry_run(c, method, args, &r);
     if (st) return st;
     rpc_print_warnings(r);
-    if (!r->plan) say("This scheduler makes no plans. It would accept the call.");
     if (client.json) print_json(&api_plan_desc, r->plan ? r->plan : &(struct api_plan){ 0 });
     plan_print_steps(r->plan);
     return STATUS_OK;
@@ -50,7 +49,7 @@ static enum status ask(const char *refusal)
 
 enum status consent_obtain(const struct api_plan *plan, enum api_method method, const char *refusal)
 {
-    /* Ask in any case: a missing plan is no evidence that nothing is harmed. */
+    /* Java Aurora makes no plans. Ask in any case: a missing plan is no evidence that nothing is harmed. */
     if (!plan) {
         say("This scheduler makes no plans, so it is not known whether this harms a database or a running job.");
         return ask(refusal);

@@ -4,7 +4,7 @@
 
 #include "admin/client/lib/rpc.h"
 
-/* Asks for the lines of a period, with their times, and in larger responses. A scheduler of 0.10 ignores it. */
+/* Asks for the lines of a period, with their times, and in larger responses. */
 struct output_range {
     int64_t since_ms, until_ms; /* 0: no bound */
     uint32_t response_bytes;

@@ -30,7 +30,7 @@ def problems(machine: Machine) -> Iterator[str]:
     """New keys must not hide that the old ones are lost."""
     if has_lost_settings(machine):
         yield (f"it has the data of a server, but not its settings. Put your copies of {SCHEDULER_SETTINGS} and "
-               f"{OWN_SETTINGS} back, or run `aurora-setup init` of 0.10.0 once, which infers them.")
+               f"{OWN_SETTINGS} back.")
 
     key = configured_key(machine)
     if key and not machine.exists(key):

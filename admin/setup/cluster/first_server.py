@@ -12,10 +12,8 @@ from ..features import addresses, closed, common, edge, receivers
 from . import fitness, master_group, zookeeper
 from .inventory import MASTER, MASTERS, SCHEDULERS, Cluster, has_log, urls_of
 
-# -await_shared_directories is stored for the way back: 0.10.0 has it off by default, and its `upgrade` adds no flag.
 FLAGS = {"mesos_role": "aurora", "dns_port": str(DNS_PORT), "enable_task_exec": "true", "enable_mesos_fetcher": "true",
-         "private_data": "true", "await_shared_directories": "true", "max_leading_duration": "36500days",
-         **server.NEW_LOG_FLAGS}
+         "private_data": "true", "max_leading_duration": "36500days", **server.NEW_LOG_FLAGS}
 ENVIRONMENTS = "^[a-z0-9]([a-z0-9-]*[a-z0-9])?$"  # as on one server: admin/trial/scheduler.flags
 
 

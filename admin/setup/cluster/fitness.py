@@ -23,9 +23,6 @@ HAS_TLS = f'fail() {{ exit 1; }}; . {SCRIPTS}/locked-master.sh; command=("$1"); 
 AS_AGENT = f"for g in {CGROUPS}/mesos/agent{{/leaf,}}; do ! echo $$ 2>/dev/null >$g/cgroup.procs || break; done"
 # Prints the command of the part $1 with the settings in the input. The script reads those twice, which no pipe allows.
 PRINT_COMMAND = f'file=$(mktemp); exec 3>"$file" 4<"$file"; rm "$file"; cat >&3; {SCRIPTS}/start --print "$1" /dev/fd/4'
-# Prints a line for each executor that has the variable $1.
-PROCESSES_WITH = """compgen -G '/proc/[0-9]*/environ' | xargs grep -lszx "$1" |
-    xargs -r grep -lsz ^MESOS_EXECUTOR_ID= || true"""
 # Prints those of the ports $2... of the host $1 that neither accept nor refuse a connection.
 BLOCKED_PORTS = AS_AGENT + """
 for port in "${@:2}"; do
@@ -140,24 +137,6 @@ def cgroups(machine: Machine, command: list[str]) -> Iterator[str]:
         if isolator in isolators and controller not in present:
             yield (f"its cgroups lack the controller {controller}, which limits tasks. Turn it on in the kernel's "
                    "parameters, or use a machine that is no container.")
-
-
-def executors_with(machine: Machine, variable: str) -> Iterator[str]:
-    """variable: a pattern for NAME=VALUE that shows an executor with the cluster's credentials."""
-    if machine.sh(PROCESSES_WITH, variable):
-        yield ("it has tasks that depend on the cluster's credentials, since 0.8.0 or an earlier release has started "
-               f"them. Drain this agent with `aurora agent drain`, restart {AGENT} there, and activate it.")
-
-
-def executor_tokens(machine: Machine) -> Iterator[str]:
-    """At its next start the agent makes a key of its own, and then rejects the tokens of the bundle's key."""
-    if not machine.exists(f"/run/{AGENT}/own/tokens.key"):
-        yield from executors_with(machine, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN=.*")
-
-
-def executor_certificates(machine: Machine) -> Iterator[str]:
-    """An executor that trusts the cluster's CA would not outlast a rotation."""
-    return executors_with(machine, f"LIBPROCESS_SSL_CA_FILE=/run/{AGENT}/trusted.pem")
 
 
 def docker(machine: Machine) -> Iterator[str]:

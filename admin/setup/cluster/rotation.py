@@ -96,8 +96,6 @@ def check(r: Rotation) -> None:
     if len(r.servers) > 1 and not r.present_round():
         for machine in r.servers:
             found[machine].append(server_lists.member_problems(machine))
-    for machine in r.agents.values():
-        found[machine].append(fitness.executor_certificates(machine))
     checks.require(found)
 
 

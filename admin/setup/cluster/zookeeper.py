@@ -17,7 +17,6 @@ from .inventory import SCRIPTS, Cluster
 
 UNIT, DEBIAN_UNIT = "aurora-zookeeper", "zookeeper"
 UNIT_FILE = f"/etc/systemd/system/{UNIT}.service"
-FORWARDER_FILE = f"/etc/systemd/system/{UNIT}-forward.service"  # with which release 0.10.0 serves Debian's port
 CONFIG, DEBIAN_CONFIG = "/etc/aurora-zookeeper/zoo.cfg", "/etc/zookeeper/conf/zoo.cfg"
 CLIENT_PORT, QUORUM_PORT, ELECTION_PORT = PORTS = 12181, 2888, 3888
 DEBIAN_PORT = 2181
@@ -135,8 +134,7 @@ def port_problems(cluster: Cluster, machine: Machine) -> Iterator[str]:
     for path, name in names:
         if DEBIAN_PORT in ports_in(settings.read(machine, path).get(name, "")):
             yield (f"its {name} names port {DEBIAN_PORT} of ZooKeeper, which this version does not serve. Open port "
-                   f"{CLIENT_PORT} of the servers to all machines, and run `aurora-setup upgrade` of 0.10.0. If "
-                   f"the setting then still names the old port, change it in {path}.")
+                   f"{CLIENT_PORT} of the servers to all machines, and name that port in {path}.")
 
 
 def problems(cluster: Cluster, machine: Machine, names: list[str]) -> Iterator[str]:
@@ -198,14 +196,11 @@ def unit_step(machine: Machine) -> Step:
     def install() -> None:
         if not file.is_done():
             file.do()
-        if machine.exists(FORWARDER_FILE):
-            machine.run("systemctl", "stop", os.path.basename(FORWARDER_FILE))
-            machine.run("rm", FORWARDER_FILE)
         machine.run("systemctl", "daemon-reload")
 
     def is_done() -> bool:
         loaded = machine.run("systemctl", "show", "-p", "LoadState,NeedDaemonReload", UNIT)
-        return file.is_done() and not machine.exists(FORWARDER_FILE) and not re.search("=(not-found|yes)", loaded)
+        return file.is_done() and not re.search("=(not-found|yes)", loaded)
 
     return Step(machine, f"install the unit {UNIT}", install, is_done, writes=[UNIT_FILE])
 

@@ -290,7 +290,7 @@ struct Route {
   /** How many requests one visitor may make in ratePeriodSecs. */
   11: optional i32 rateRequests
   12: optional i32 ratePeriodSecs
-  /** Edges get it in place of `port` if the route needs a password, so that those of 0.8.0 let no visitor in. */
+  /** Edges get it in place of `port` if the route needs a password, and demand one only then. */
   13: optional string protectedPort
   /** It has `password: none`. */
   14: optional bool isOpen
@@ -438,13 +438,8 @@ struct EdgeState {
   5: string certificatesMark
   /** It differs after the scheduler has lost its log. Empty before its first registration with Mesos. */
   6: string frameworkId
-  /** The leader accepts TrafficFigures.strayErrors. */
-  7: optional bool takesStrayErrors
-  /** The leader accepts EdgeRequest.unreachablePorts. */
-  8: optional bool takesUnreachablePorts
-  /** The leader accepts EdgeRequest.unreachedTasks. */
+  /** Always true, as the next one is. Without them, an edge of 0.11.0 sends no unreachedTasks and no fullAt. */
   9: optional bool takesUnreachedTasks
-  /** The leader accepts EdgeRequest.fullAt. */
   12: optional bool takesFullAt
 }
 
@@ -570,14 +565,10 @@ struct AddressState {
   6: optional string range
   /** It differs after the scheduler has lost its log. */
   7: string frameworkId
-  /** The leader accepts the fields of AddressRequest from `warning` on. */
-  8: optional bool takesReports
   /** The value of -closed_environments. */
   9: optional bool isClosed
   /** The value of -allowed_host_ports. */
   10: optional string allowedHostPorts
-  /** The leader accepts AddressRequest.unconfinedTasks. */
-  11: optional bool takesUnconfinedTasks
 }
 
 // ---------------------------------------------------------------- transfers and off-site copies

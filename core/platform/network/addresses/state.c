@@ -188,10 +188,8 @@ static void respond(struct command *c, struct feed_page *page)
 {
     struct api_address_state *state = begin_response(c);
     state->range = arena_str(c->a, c->s->config.job_addresses);
-    THRIFT_SET(state, takes_reports, true);
     if (c->s->config.closed_environments) {
         THRIFT_SET(state, is_closed, true);
-        THRIFT_SET(state, takes_unconfined_tasks, true);
         state->allowed_host_ports = arena_str(c->a, c->s->config.allowed_host_ports);
     }
 

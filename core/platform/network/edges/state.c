@@ -162,8 +162,6 @@ static void respond(struct command *c, struct feed_page *page)
     THRIFT_SET(state, is_reset, page->is_reset);
     THRIFT_SET(state, more, page->next != NULL);
     state->cursor = feed_page_cursor(page, c->a);
-    THRIFT_SET(state, takes_stray_errors, true);
-    THRIFT_SET(state, takes_unreachable_ports, true);
     THRIFT_SET(state, takes_unreached_tasks, true);
     THRIFT_SET(state, takes_full_at, true);
     state->certificates_mark =
