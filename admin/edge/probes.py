@@ -1,6 +1,7 @@
 """Tries the address of the CA's challenge for hosts whose order has failed, which costs no order.
 
-The scheduler hears of each host whose challenge has begun to reach an edge (core/platform/network/certificates/arrivals.c).
+The scheduler hears of each host whose challenge has begun to reach an edge
+(core/platform/network/certificates/arrivals.c).
 """
 import contextlib
 import errno

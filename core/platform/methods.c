@@ -59,12 +59,12 @@ const struct method platform_methods[API_METHODS] = {
     WRITES(RENEW_CERTIFICATE, .grant = BY_DEPLOY, .job = "job", .run = cmd_renew_certificate),
     /* AuroraAdmin */
     WRITES(BACKUP_OFFSITE, .excludes_java = true, .run = cmd_backup_offsite),
-    READS(GET_EDGE_STATE, .grant = BY_EDGE, .needs_leader = true, .run = cmd_get_edge_state),
-    READS(GET_ADDRESS_STATE, .needs_leader = true, .run = cmd_get_address_state),
+    READS(GET_EDGE_STATE, .grant = BY_EDGE, .is_for_machines = true, .needs_leader = true, .run = cmd_get_edge_state),
+    READS(GET_ADDRESS_STATE, .is_for_machines = true, .needs_leader = true, .run = cmd_get_address_state),
     /* It stores nothing, and each edge calls it every second, so it is not audited as a write is. */
-    READS(REPORT_TRAFFIC, .grant = BY_EDGE, .needs_leader = true, .also_for = "getEdgeState",
+    READS(REPORT_TRAFFIC, .grant = BY_EDGE, .is_for_machines = true, .needs_leader = true, .also_for = "getEdgeState",
           .run = cmd_report_traffic),
-    READS(GET_EDGE_CERTIFICATES, .grant = BY_EDGE, .needs_leader = true, .checks_arguments = true,
+    READS(GET_EDGE_CERTIFICATES, .grant = BY_EDGE, .is_for_machines = true, .needs_leader = true, .checks_arguments = true,
           .also_for = "getEdgeState", .run = cmd_get_edge_certificates),
 };
 /* clang-format on */

@@ -25,6 +25,8 @@ struct method {
     /* With -private_reads, a method of ReadOnlyScheduler needs the permission to read its job, unless this is set. Set
      * it only if the response has no private data outside a TaskConfig, and does not confirm a guess of that data. */
     bool for_all_users;
+    /* Our edges or agents call it, and may be of a later release. So /api/v1 skips the fields that it does not know. */
+    bool is_for_machines;
     bool checks_arguments; /* they are alternatives or filters, so the handler says what is missing */
     bool checks_in_steps;  /* a write that first reads in batches, so that a dry run may take several steps too */
     bool has_plan;         /* core/sched/plan.h */

@@ -88,6 +88,30 @@ class ApiTest(unittest.TestCase):
             self.assertEqual(self.ask("POST", method, "{}")[0], 200)
         self.assertEqual(json.loads(self.cluster.scheduler.request("POST", "/apibeta/killTasks", "{}")[2])["responseCode"], "ERROR")
 
+    def test_only_the_calls_of_machines_ignore_unknown_fields(self):
+        later = {"later": {"list": [1, "two", None]}}
+        edge = {"name": "e", "httpPort": 80, "httpsPort": 443, **later}
+        of_machines = {
+            "getEdgeState": {"request": {"edge": edge, "leaves": True, **later}},
+            "getEdgeCertificates": {},
+            "reportTraffic": {"report": {"jobs": [{"job": "www/prod/web", "figures": {"requests": 1, **later}}], "tasks": []}},
+            "getAddressState": {"request": {"machine": {"name": "m", **later}, **later}}}
+        for method, args in of_machines.items():
+            with self.subTest(method):
+                status, _, answer = self.ask("POST", method, json.dumps(args | later))
+                self.assertEqual(status, 200, answer)
+        status, _, answer = self.ask("POST", "getEdgeState", json.dumps({"request": {"edge": edge, "waitMs": "soon"}}))
+        self.assertEqual(status, 400)
+        self.assertIn("waitMs", answer["details"][0]["message"])
+
+        # Those that take a file have their own reader.
+        methods = {m["name"] for m in json.loads(self.cluster.scheduler.request("GET", "/api/v1")[2])}
+        for method in methods - of_machines.keys() - {"planJob", "applyJob", "planRelease", "startRelease"}:
+            with self.subTest(method):
+                status, _, answer = self.ask("POST", method, json.dumps(later))
+                self.assertEqual(status, 400, answer)
+                self.assertRegex(answer["details"][0]["message"], "later.*unknown field")
+
     def test_safe_changes(self):
         kill = json.dumps({"job": self.hello["description"]["key"]})
         status, _, answer = self.ask("POST", "killTasks?dryRun", kill)

@@ -3,7 +3,6 @@ import fcntl
 import itertools
 import json
 import shlex
-import subprocess
 import sys
 import tempfile
 import unittest

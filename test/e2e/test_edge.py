@@ -26,6 +26,8 @@ from tree import ROOT
 
 TIER = "ci"
 
+LATER = {"fieldOfALaterRelease": [{"which": "an edge ignores"}]}
+
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
@@ -36,7 +38,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             result = {"edgeCertificates": {"certificates": self.server.certificates, "thumbprint": "thumb"}}
         else:
             result = {"edgeState": self.server.state(arguments["request"])}
-        body = json.dumps({"responseCode": "OK", "result": result})
+        body = json.dumps({"responseCode": "OK", "result": result} | LATER)
         self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n" + body.encode())
 
     def log_message(self, *_):
@@ -69,8 +71,8 @@ class FakeScheduler(http.server.ThreadingHTTPServer):
             patience = min(request.get("waitMs", 0) / 1000, 1)
             self.changed.wait_for(lambda: request.get("cursor") != str(self.version), patience)
             return {"cursor": str(self.version), "isReset": True, "more": False, "frameworkId": "one",
-                    "certificatesMark": str(len(self.certificates)),
-                    "jobs": [{"job": f"www/prod/{name}", **job} for name, job in self.jobs.items()]}
+                    "certificatesMark": str(len(self.certificates)), **LATER,
+                    "jobs": [{"job": f"www/prod/{name}", **job, **LATER} for name, job in self.jobs.items()]}
 
     def publish(self, **jobs):
         """Returns the edge's error, once it has tried to apply them."""
@@ -83,11 +85,12 @@ class FakeScheduler(http.server.ThreadingHTTPServer):
 
 
 def route(host, path="/", **more):
-    return {"host": host, "path": path, "port": "http", "certificate": "NONE", **more}
+    return {"host": host, "path": path, "port": "http", "certificate": "NONE", **LATER, **more}
 
 
 def job(routes, *servers, agent="127.0.0.1"):
-    endpoints = [{"taskId": s.name, "instanceId": 0, "host": agent, "ports": {"http": s.port}} for s in servers]
+    endpoints = [{"taskId": s.name, "instanceId": 0, "host": agent, "ports": {"http": s.port}, **LATER}
+                 for s in servers]
     return {"routes": routes, "endpoints": endpoints}
 
 

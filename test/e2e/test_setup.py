@@ -225,7 +225,8 @@ class InitTest(ServerTest):
         install_build(self.server, Path(build_release(RELEASES[-1])))
         self.init("--closed-environments=off")
         self.run_listener()
-        self.server.run("sed -i /^-closed_environments=/d /etc/aurora-setup/*.flags; systemctl restart aurora-scheduler")
+        self.server.run("sed -i /^-closed_environments=/d /etc/aurora-setup/scheduler.flags")
+        self.server.run("systemctl restart aurora-scheduler")
         install_build(self.server)
         upgrade("--dry-run")
 

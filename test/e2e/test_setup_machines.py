@@ -1,6 +1,7 @@
 """The second year of a cluster on a real Mesos, under steady reads and writes (`make test-mesos`).
 
-The last release sets it up. The tests run in the order of their names on that cluster.
+The last release sets it up. The tests run in the order of their names on that cluster. The check of a release runs only
+some of them (CLUSTER_CASES in test/release_check.py), so those must need nothing from the others.
 """
 import json
 import re

@@ -15,12 +15,13 @@ from cluster import Process, wait_until
 from engines import CLONE_NEWNET
 
 RANGE = "198.19.0.0/16"
+LATER = {"fieldOfALaterRelease": [{"which": "the program ignores"}]}
 T = TypeVar("T")
 
 
 def job(name: str, address: str, *endpoints: tuple[str, str, int, int]) -> dict[str, Any]:
     """An endpoint is an agent, a protocol, a port and a host port."""
-    return {"job": f"shop/prod/{name}", "address": address, "name": f"{name}.prod.shop.aurora",
+    return {"job": f"shop/prod/{name}", "address": address, "name": f"{name}.prod.shop.aurora", **LATER,
             "endpoints": [{"host": host, "ports": [{"protocol": protocol, "port": port, "hostPort": host_port}]}
                           for host, protocol, port, host_port in endpoints]}
 
@@ -68,7 +69,7 @@ class Feed(http.server.ThreadingHTTPServer):
         with self.changed:
             self.version += 1
             self.state = {"cursor": str(self.version), "isReset": True, "more": False, "jobs": jobs, "machines": [],
-                          "range": RANGE, "frameworkId": "first"} | fields
+                          "range": RANGE, "frameworkId": "first"} | LATER | fields
             self.changed.notify_all()
 
     def answer(self, request: dict[str, Any]) -> dict[str, Any]:

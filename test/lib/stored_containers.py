@@ -77,6 +77,9 @@ def record(commit: str) -> None:
 
         with server.mesos_down(signal.SIGHUP):
             program.write_text(own)
+
+        # Release 0.11.0 stores no image for a database that it takes into an application while it runs.
+        aurora(server, "job", "stop", KEY)
         aurora(server, "job", "run", "-", job={"application": APPLICATION, "jobs": [JOB | {"health": CHECK}]})
         wait_until(lambda: list(server.work_dir.glob("volumes/**/.aurora-rescued/srv/db/rows")), 60, what="the rescue")
         assert json.loads(aurora(server, "job", "export", KEY))["health"]["command"] == CHECK["command"]

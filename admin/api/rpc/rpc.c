@@ -225,6 +225,7 @@ bool rpc_use_query(struct rpc_request *q, bool has_args, struct str query, const
 
 static int json_flags(const struct rpc_request *q)
 {
+    if (q->form == RPC_V1 && q->method->is_for_machines) return JSON_SHORT_KEYS;
     if (q->form == RPC_V1) return JSON_STRICT | JSON_SHORT_KEYS | (q->method->removes ? JSON_EXPLICIT : 0);
     return q->method->removes ? JSON_GSON | JSON_STRICT : JSON_GSON;
 }

@@ -1,6 +1,7 @@
 /* The encodings of the RPC: from bytes to a method with its arguments, and from a Response to bytes.
  *
- *   POST /api/v1/<method>    plain JSON: {"argument": ...}; refuses unknown members and says where they are
+ *   POST /api/v1/<method>    plain JSON: {"argument": ...}; refuses unknown members and says where they are,
+ *                            except in the methods that our machines call (method.is_for_machines)
  *   GET /api/v1/<method>     the same for methods that only read: admin/api/rpc/query.h
  *   POST /apibeta/<method>   plain JSON as Aurora has it: unknown members are ignored, Gson's form of the answer
  *   POST /api                Thrift messages: TJSON, or TBinary by Content-Type and Accept

@@ -1,5 +1,5 @@
-/* The one grammar of --since, --at and --expires. admin/setup/base/times.py reads the same, and test/data/times.txt has the
- * examples for both. */
+/* The one grammar of --since, --at and --expires. admin/setup/base/times.py reads the same, and test/data/times.txt has
+ * the examples for both. */
 #ifndef AURORA_ADMIN_CLIENT_LIB_TIMES_H
 #define AURORA_ADMIN_CLIENT_LIB_TIMES_H
 
