@@ -122,7 +122,7 @@ class SqliteTest(TransferCase):
         for name, (line, _) in CRASHED.items():
             self.start_job(name, line + CRASH).wait()
         jobs = {name: self.start_job(name, line) for name, (line, _) in RUNNING.items()}
-        
+
         # A file counts as idle if its time is two seconds from the clock's. The export begins in between.
         os.utime(self.volume / "no-log/db", (0, time.time() + 1.5))
         before = {name: tree(self.volume / name) for name in CRASHED | RUNNING}
