@@ -438,8 +438,9 @@ struct EdgeState {
   5: string certificatesMark
   /** It differs after the scheduler has lost its log. Empty before its first registration with Mesos. */
   6: string frameworkId
-  /** Always true, as the next one is. Without them, an edge of 0.11.0 sends no unreachedTasks and no fullAt. */
+  /** Always true. Without it, an edge of 0.11.0 sends no EdgeRequest.unreachedTasks. */
   9: optional bool takesUnreachedTasks
+  /** Always true. Without it, an edge of 0.11.0 sends no EdgeRequest.fullAt. */
   12: optional bool takesFullAt
 }
 
