@@ -150,7 +150,8 @@ bool rehearsal_takes_room(const struct sched *s, struct str agent_id);
 
 /* ---- obstacles.c ---- */
 
-/* Why the transfer cannot succeed; NULL: it may. It fails as early as possible: before the stop, or else before the rest of the copy. */
+/* Why the transfer cannot succeed; NULL: it may. It fails as early as possible: before the stop, or else before the
+ * rest of the copy. */
 const char *transfer_find_obstacle(struct sched *s, struct operation *op);
 /* Why the role may not have this further volume; NULL: it may. */
 const char *transfer_creation_obstacle(const struct sched *s, const struct api_persistent_volume *v);
