@@ -78,6 +78,10 @@ def flag_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
     """The choice of open environments is stored too, so that `upgrade` does not ask for it."""
     present = settings.flags(machine)
     flags = {name: value for name, value in flags_of(options).items() if value or name in present}
+
+    # List the step in each run, also in one that continues a first `init`, which had closed them without the option.
+    if is_closed(machine):
+        flags.setdefault(FLAG, present[FLAG])
     if flags:
         yield settings.flags_step(machine, flags)
 
