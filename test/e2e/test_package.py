@@ -99,7 +99,7 @@ class PackageTest(unittest.TestCase):
         os.chmod(self.dir, 0o755)  # the example job runs as its role
         trial = subprocess.check_output([f"{home}/bin/aurora-trial", "--once", f"--directory={self.dir}/trial"], cwd="/", text=True)
         self.assertIn("Its own output", trial)
-        self.assertIn(f" {self.dir}/trial/secrets/", trial)
+        self.assertIn(f" {self.dir}/trial/*.log", trial)
         self.assertIn(f" {home}/bin/aurora job status", trial)
         self.assertRegex(subprocess.check_output([f"{home}/bin/aurora-trial", "--help"], text=True), "^usage: aurora-trial ")
         links = [(page, link) for page in Path(home).rglob("*.md") for link in re.findall(r"\]\(([^)\s#:]+)[)#]", page.read_text())]
