@@ -190,6 +190,7 @@ class CommandsTest(DumpCase):
         self.aurora(f"{RESTORE} --job-file", store(**version(2)))
         self.wait(lambda: (self.files("db") / "versions").read_text() == "2\n2\n2\n", "the new version starts")
         self.assertEqual((self.directory(old) / "versions").read_text(), "1\n1\n")
+        self.assertEqual(self.c.rpc("getJobStatus", job=old["job"])["result"]["jobStatusResult"]["watchMs"], 0)
         self.assertEqual((self.files("db") / "rows").read_bytes(), self.rows)
 
         # A copy of the files still restores, but only for its own version.

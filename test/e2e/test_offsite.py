@@ -87,6 +87,9 @@ class CopiesTest(OffsiteCase):
         self.aurora("volume restore --stop --yes @db/0")
         self.assertEqual((tree(self.files("db")), (spare / "rows").read_text()), (before, "damaged"))
 
+        self.aurora("volume restore --yes --from @db/0 @new/0 --job-file", service())
+        self.assertEqual(tree(self.files("new")), before)
+
     @extended
     def test_a_copy_is_restored_whatever_the_size_of_its_job(self):
         self.start()

@@ -386,6 +386,28 @@ static enum status rehearse(struct api_restore_volume_args *args)
                          (long long)(client_now_ms() - began_ms + 999) / 1000, target_name(&watch));
 }
 
+/* restoreVolume deploys a job without the file's `update`, which the verdict and later restarts go by. */
+static enum status store_update_settings(const struct job *job)
+{
+    struct api_deploy_request request = { .description = job->description,
+                                          .settings = job->settings,
+                                          .n_metadata = job->n_update_metadata,
+                                          .message = STR("Restored from a dump") };
+    THRIFT_SET(&request, metadata, job->update_metadata);
+
+    /* The warnings are those of the restore, which has printed them. */
+    rpc_skip_warnings();
+    struct api_plan_job_result plan = { 0 };
+    enum status st = rpc_fetch(watch.cluster, API_METHOD_PLAN_JOB, &(struct api_plan_job_args){ .request = &request },
+                               &api_plan_job_result_desc, &plan);
+
+    /* Store only the settings of the job that runs. Any other action would be a deployment that nobody has asked for. */
+    if (!st && plan.action == API_DEPLOY_ACTION_NONE)
+        st = rpc_do(watch.cluster, API_METHOD_APPLY_JOB, &(struct api_apply_job_args){ &request }, RPC_REPEAT);
+    if (st) say("The data is restored, but the file's \"update\" is not stored. Run the file.");
+    return st;
+}
+
 static enum status restore(void)
 {
     bool names_no_copy = !o.choice.id && !o.choice.before_ms && !o.from.text && !watch.is_rehearsal;
@@ -414,6 +436,7 @@ static enum status restore(void)
     st = target_confirm(&volume_restore, &watch, o.yes, "Use it in place of the present data of");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_RESTORE_VOLUME, &args);
     if (!st) st = target_await_switch(&watch);
+    if (!st && o.job_file && watch.transfer.dump) st = store_update_settings(&job);
     return st || watch.is_shared ? st : target_await_service(&watch);
 }
 

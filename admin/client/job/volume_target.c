@@ -85,8 +85,13 @@ enum status target_await_switch(struct transfer_watch *w)
 
 enum status target_await_service(const struct transfer_watch *w)
 {
+    /* Data may arrive before its job, or while that is stopped. Nothing has been started then. */
+    struct tasks active = { 0 };
+    enum status st = tasks_of_job(w->cluster, w->key, true, false, &client.arena, &active);
+    if (st || !active.n) return st;
+
     struct str why;
-    enum status st = outcome_await(w->cluster, &w->key->job, &why);
+    st = outcome_await(w->cluster, &w->key->job, &why);
     if (st || !why.p) return st;
     return fail(STATUS_FAILED,
                 "The data is loaded, but the job does not work with it. %s 'aurora volume use' returns to "
