@@ -117,6 +117,20 @@ class CopiesTest(DirectoryCase):
         self.aurora(f"volume delete --shared --id {self.copies()[0]} @up")
         self.wait_tidy()
 
+    def test_a_command_that_replaces_data_fails_if_a_service_does_not_work_with_it(self):
+        self.start()
+        self.aurora("job run @other", sharing("other"))
+        command = f"test ! -e up/damaged && test ! -e data/damaged && {IDLE}"
+        self.aurora("job run @web", service(command, storage={"up": "up"}, stop="0s", update={"watch": "2s"}))
+        volume, damaged = self.current("web")["id"], archive(("damaged", b""))
+        (self.scope / "up/photo").write_text("cat")
+
+        self.assertIn("prod/web does not work with it", self.load("--shared @up", damaged, status=4))
+        self.aurora(f"volume use --shared --stop --id {self.copies()[0]} @up")
+        self.assertIn("prod/web does not work with it", self.load("@web/0", damaged, status=4))
+        self.aurora(f"volume use --stop --id {volume} @web/0")
+        self.assertEqual(len(self.c.tasks(jobName="web", statuses=["RUNNING"])), 1)
+
     @extended
     @unittest.skipIf(IS_REAL, "it sets the work directory of mesos-local")
     def test_a_directory_is_deleted_without_room_for_a_sandbox(self):

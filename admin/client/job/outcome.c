@@ -17,6 +17,10 @@ enum status outcome_ask(struct cluster *c, struct outcome_question q, struct are
     struct api_response *r;
     struct api_job_key job = *q.job;
     struct api_get_job_status_args args = { .job = &job, .wait = &wait };
+    if (q.instance) {
+        THRIFT_SET(&args, instances, ARENA_COPY(a, q.instance));
+        args.n_instances = 1;
+    }
     enum status st = rpc_ask(c, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, a, &r);
     if (st) return st;
     const struct api_job_status_result *s = r->result->job_status_result;
@@ -26,17 +30,18 @@ enum status outcome_ask(struct cluster *c, struct outcome_question q, struct are
     return STATUS_OK;
 }
 
-enum status outcome_await(struct cluster *c, const struct api_job_key *job, struct str *ret_why)
+enum status outcome_await(struct cluster *c, struct outcome_question q, struct str *ret_why)
 {
-    struct job_key key = { .job = *job };
-    const char *awaited = textf("%s to work", job_key_text(job, &client.arena).p);
+    struct job_key key = { .job = *q.job };
+    const char *awaited = textf("%s to work", job_key_text(q.job, &client.arena).p);
     enum api_service_outcome outcome = API_SERVICE_OUTCOME_UNDECIDED;
     enum status st = STATUS_OK;
     *ret_why = (struct str){ 0 };
     for (struct wait w = { .pause_ms = POLL_MS }; !st && outcome == API_SERVICE_OUTCOME_UNDECIDED && wait_round(&w);) {
         struct arena a = { 0 };
         const struct api_job_status_result *status = NULL;
-        st = outcome_ask(c, (struct outcome_question){ .job = job, .waited_ms = wait_elapsed_ms(&w) }, &a, &status);
+        q.waited_ms = wait_elapsed_ms(&w);
+        st = outcome_ask(c, q, &a, &status);
         if (status) outcome = status->outcome;
         if (outcome == API_SERVICE_OUTCOME_FAILS) *ret_why = arena_str(&client.arena, status->outcome_reason);
         if (status && outcome == API_SERVICE_OUTCOME_UNDECIDED) diagnosis_report_wait(c, &key, awaited);

@@ -6,14 +6,16 @@
 
 struct outcome_question {
     const struct api_job_key *job;
-    int64_t waited_ms;     /* on the client's clock; earlier crashes do not count */
-    int32_t most_watch_ms; /* 0: the job's whole watch, and a check after it */
+    int64_t waited_ms;       /* on the client's clock; earlier crashes do not count */
+    int32_t most_watch_ms;   /* 0: the job's whole watch, and a check after it */
+    const int32_t *instance; /* NULL: the question is about all */
 };
 
 /* Reads the job's status into `a`. Its `outcome` is set. */
 enum status outcome_ask(struct cluster *c, struct outcome_question q, struct arena *a,
                         const struct api_job_status_result **ret);
-/* Sets *ret_why if the service does not work, and otherwise clears it. */
-enum status outcome_await(struct cluster *c, const struct api_job_key *job, struct str *ret_why);
+/* Asks until it is decided, and counts q.waited_ms itself. Sets *ret_why if the service does not work, and otherwise
+ * clears it. */
+enum status outcome_await(struct cluster *c, struct outcome_question q, struct str *ret_why);
 
 #endif

@@ -261,7 +261,7 @@ static enum status show_unchanged(struct cluster *c, const struct api_release_re
     struct api_release_result result = *started;
     for (uint32_t i = 0; !client.detaches && i < started->n_starting_jobs && !result.n_down_jobs; i++) {
         struct str why;
-        enum status st = outcome_await(c, &started->starting_jobs[i], &why);
+        enum status st = outcome_await(c, (struct outcome_question){ .job = &started->starting_jobs[i] }, &why);
         if (st) return st;
         if (!why.p) continue;
 

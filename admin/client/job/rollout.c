@@ -55,8 +55,9 @@ struct outcome {
 static enum status judge_service(const struct rollout *r, struct arena *a, struct outcome *o)
 {
     if (!progress.judged_ms) progress.judged_ms = client_now_ms();
-    struct outcome_question q = { &r->key->job, client_now_ms() - progress.judged_ms,
-                                  client.full_watch ? 0 : MAX_WATCH_MS };
+    struct outcome_question q = { .job = &r->key->job,
+                                  .waited_ms = client_now_ms() - progress.judged_ms,
+                                  .most_watch_ms = client.full_watch ? 0 : MAX_WATCH_MS };
     enum status st = outcome_ask(r->cluster, q, a, &o->status);
     if (st || o->status->outcome == API_SERVICE_OUTCOME_UNDECIDED) return st;
 

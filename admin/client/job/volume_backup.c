@@ -437,7 +437,7 @@ static enum status restore(void)
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_RESTORE_VOLUME, &args);
     if (!st) st = target_await_switch(&watch);
     if (!st && o.job_file && watch.transfer.dump) st = store_update_settings(&job);
-    return st || watch.is_shared ? st : target_await_service(&watch);
+    return st ? st : target_await_services(&watch);
 }
 
 static const struct option restore_options[] = {

@@ -3,6 +3,10 @@
 #include "admin/client/job/outcome.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/wait.h"
+#include "core/launch/plan.h"
+#include "core/launch/shared_storage.h"
+#include "core/store/task_status.h"
+#include "core/thrift/job_key.h"
 
 #include <stdio.h>
 
@@ -77,24 +81,63 @@ enum status target_await_switch(struct transfer_watch *w)
             w->key->text);
     else
         say("Any earlier volume stays as a spare, until 'aurora volume delete --id'.");
-
-    if (target_runs_again(w)) return STATUS_OK;
-    return fail(STATUS_TIMEOUT, "The instance is not running yet. See 'aurora job status'; 'aurora volume use' returns "
-                                "to the earlier volume.");
+    return STATUS_OK;
 }
 
-enum status target_await_service(const struct transfer_watch *w)
+/* Returns STATUS_FAILED, with the reason, unless the job or these instances of it work. */
+static enum status await_verdict(const struct transfer_watch *w, struct outcome_question q)
+{
+    struct str why;
+    enum status st = outcome_await(w->cluster, q, &why);
+    if (st || !why.p) return st;
+    return fail(STATUS_FAILED,
+                "The data is in place, but %s does not work with it. %s 'aurora volume use%s' returns to a spare.",
+                job_text(w->cluster->name, q.job), one_line(why), w->is_shared ? " --shared" : "");
+}
+
+static enum status await_instance(const struct transfer_watch *w)
 {
     /* Data may arrive before its job, or while that is stopped. Nothing has been started then. */
     struct tasks active = { 0 };
     enum status st = tasks_of_job(w->cluster, w->key, true, false, &client.arena, &active);
     if (st || !active.n) return st;
 
-    struct str why;
-    st = outcome_await(w->cluster, &w->key->job, &why);
-    if (st || !why.p) return st;
-    return fail(STATUS_FAILED,
-                "The data is loaded, but the job does not work with it. %s 'aurora volume use' returns to "
-                "the earlier volume.",
-                one_line(why));
+    return await_verdict(w, (struct outcome_question){ .job = &w->key->job, .instance = w->key->instances });
+}
+
+static bool has_job(const struct api_job_key *jobs, uint32_t n, const struct api_job_key *job)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (job_key_eq(&jobs[i], job)) return true;
+    return false;
+}
+
+/* A watch counts from the start of its task, so the waits for these services overlap. */
+static enum status await_users_of_directory(const struct transfer_watch *w)
+{
+    const struct api_job_key *directory = &w->key->job;
+    struct api_task_query q = tasks_in_states(TASKS_ACTIVE);
+    q.role = directory->role;
+    q.environment = directory->environment;
+    struct api_schedule_status_result active = { 0 };
+    enum status st = rpc_fetch(w->cluster, API_METHOD_GET_TASKS_STATUS, &(struct api_get_tasks_status_args){ &q },
+                               &api_schedule_status_result_desc, &active);
+
+    struct api_job_key *judged = ARENA_ARRAY(&client.arena, struct api_job_key, active.n_tasks);
+    uint32_t n_judged = 0;
+    for (uint32_t i = 0; i < active.n_tasks && !st; i++) {
+        const struct api_assigned_task *assigned = active.tasks[i].assigned_task;
+        const struct api_task_config *task = assigned ? assigned->task : NULL;
+        if (!task || !task->is_service || has_job(judged, n_judged, task->job)) continue;
+        if (!storage_is_mounted(launch_plan_make(task, &client.arena), directory)) continue;
+
+        judged[n_judged++] = *task->job;
+        st = await_verdict(w, (struct outcome_question){ .job = task->job });
+    }
+    return st;
+}
+
+enum status target_await_services(const struct transfer_watch *w)
+{
+    return w->is_shared ? await_users_of_directory(w) : await_instance(w);
 }

@@ -25,7 +25,8 @@ enum status target_confirm(const struct verb *v, const struct transfer_watch *w,
 bool target_runs_again(const struct transfer_watch *w);
 /* Follows a transfer that replaces the target's data to its end, and prints the outcome. */
 enum status target_await_switch(struct transfer_watch *w);
-/* Then waits for the verdict on the job, since a restore has succeeded only if the job works with the data. */
-enum status target_await_service(const struct transfer_watch *w);
+/* Then waits for the verdict on the instance, or on each service that mounts the directory: the command has succeeded
+ * only if they work with the data. */
+enum status target_await_services(const struct transfer_watch *w);
 
 #endif

@@ -151,7 +151,7 @@ static enum status send_input(struct import_input *in, int fd, int64_t file_byte
     bool has_better_size = o.size_mb && (in->is_gzip || !file_bytes);
     transfer_watch_send(&watch, in, name, has_better_size ? (int64_t)o.size_mb << 20 : file_bytes);
     st = target_await_switch(&watch);
-    return st || !in->foreign ? st : target_await_service(&watch);
+    return st ? st : target_await_services(&watch);
 }
 
 static enum status import_volume(void)
@@ -224,7 +224,8 @@ static enum status move_volume(void)
 
     st = target_confirm(&volume_move, &watch, o.yes, "The instance is down during the copy. Move");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_MOVE_VOLUME, &args);
-    return st ? st : target_await_switch(&watch);
+    if (!st) st = target_await_switch(&watch);
+    return st ? st : target_await_services(&watch);
 }
 
 static const struct option move_options[] = {
@@ -256,7 +257,8 @@ static enum status use_volume(void)
     THRIFT_SET(&args, stop, o.stop);
     THRIFT_SET(&args, force, o.force);
     st = transfer_watch_begin(&watch, API_METHOD_USE_VOLUME, &args);
-    return st ? st : target_await_switch(&watch);
+    if (!st) st = target_await_switch(&watch);
+    return st ? st : target_await_services(&watch);
 }
 
 static const struct option use_options[] = {

@@ -132,7 +132,9 @@ def move_volume(r: Removal, volume: Any) -> None:
         if not any(v["id"] == volume["id"] and is_current(v) for v in r.volumes()):
             break
         try:
-            client.aurora(r.cluster.here, *move_command(r, volume), timeout=COPY_S)
+            command = move_command(r, volume)
+            moved = client.attempt(r.cluster.here, *client.until_switch(*command), timeout=COPY_S)
+            r.cluster.here.checked(f"`aurora {' '.join(command)}`", moved)
         except Failure as e:
             if attempt == MOVE_ATTEMPTS:
                 raise
