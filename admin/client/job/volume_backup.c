@@ -306,8 +306,8 @@ static void name_passed_over(const struct api_offsite_copies *all, const struct 
     }
 }
 
-/* A job that was deployed anew has an empty volume, whose copy is then the newest. Returns the last copy of the volume
- * before, if that is much larger than each one since. */
+/* A job that was deployed anew has an empty volume or directory, whose copy is then the newest. Returns the last copy
+ * of the series before, if that is much larger than each one since. */
 static const struct api_offsite_copy *find_larger_predecessor(const struct api_offsite_copies *all,
                                                               const struct api_offsite_copy *chosen)
 {
@@ -348,9 +348,9 @@ enum status backups_choose(const struct verb *v, const struct transfer_watch *so
     const struct api_offsite_copy *larger = is_unnamed ? find_larger_predecessor(&all, copy) : NULL;
     if (larger)
         return fail(STATUS_FAILED,
-                    "The newest copy, %s, has %s. The volume before had %s in its last one, %s. Choose with --id.",
-                    short_id(copy->id), transfer_bytes_text(copy->bytes), transfer_bytes_text(larger->bytes),
-                    short_id(larger->id));
+                    "The newest copy, %s, has %s. The %s before had %s in its last one, %s. Choose with --id.",
+                    short_id(copy->id), transfer_bytes_text(copy->bytes), source->is_shared ? "directory" : "volume",
+                    transfer_bytes_text(larger->bytes), short_id(larger->id));
 
     say("The copy %s of %s is from %s, and has about %s.", short_id(copy->id), target_name(source),
         zoned_time_text(copy->time_ms), transfer_bytes_text(copy->bytes));

@@ -130,10 +130,19 @@ static struct str series_of_cluster(struct sched *s)
     return identifier_valid(id) ? arena_str(&s->step.scratch, id) : STR("unregistered");
 }
 
+/* A directory has no id, so its series lasts for as long as its item remembers it. The item forgets it when the files
+ * are deleted, lost or replaced, and the next copy begins another. */
+static struct str series_of_directory(struct sched *s, const struct item *it)
+{
+    struct str cluster = series_of_cluster(s);
+    if (it->stored.series.p && str_has_prefix(it->stored.series, cluster.p)) return it->stored.series;
+    return arena_strf(&s->step.scratch, "%s.%lld", cluster.p, (long long)s->wall_ms);
+}
+
 static void examine_directory(struct sched *s, struct item *it)
 {
     const struct api_shared_directory *d = directory_find(s->store, it->api->job);
-    if (d && directory_has_files(d)) it->series = series_of_cluster(s);
+    if (d && directory_has_files(d)) it->series = series_of_directory(s, it);
     it->is_lost = d && d->lost;
     it->policy.cron = STR(DIRECTORY_CRON);
     it->policy.mode = API_BACKUP_MODE_RUNNING;

@@ -323,10 +323,26 @@ static bool must_survive_loss(const struct api_op *op)
     return r->kind == API_RECORD_KIND_APPLICATION || r->kind == API_RECORD_KIND_ENVIRONMENT_SECRET;
 }
 
+/* Removes the item of a directory in the step that deletes it. A job may create the directory again before the next
+ * sweep, and the copies of that empty one must not continue the series of the full one. */
+static void forget_deleted_directories(struct sched *s)
+{
+    for (uint32_t i = 0; i < s->step.update->n_ops; i++) {
+        const struct api_op *op = &s->step.update->ops[i];
+        const struct api_feature_record *r = op->remove_tasks ? op->remove_tasks->feature_record : NULL;
+        if (!r || !r->shared_directory || !r->shared_directory->absent) continue;
+
+        struct str key = offsite_key(r->shared_directory->key, SHARED_DIRECTORY, &s->step.scratch);
+        if (store_record(s->store, API_RECORD_KIND_OFFSITE, key))
+            step_remove_record(&s->step, API_RECORD_KIND_OFFSITE, key);
+    }
+}
+
 static void on_step_end(struct sched *s)
 {
     struct offsite *all = s->offsite;
     if (offsite_mode(s) != OFFSITE_ON) return;
+    forget_deleted_directories(s);
 
     bool has_changed = false;
     for (uint32_t i = 0; i < s->step.update->n_ops; i++) has_changed |= must_survive_loss(&s->step.update->ops[i]);
