@@ -389,7 +389,6 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
     if (d->under_way || !deployment_is_possible(d, c)) return d->under_way;
 
     const struct change_terms *terms = &d->update.terms;
-    enum path_terms path_terms = kept_paths_settle_terms(c->s, d->job->task_config, path_terms_of(d));
     const struct api_job_update_summary *started = NULL;
     switch (d->action) {
     case API_DEPLOY_ACTION_CREATE:
@@ -408,7 +407,7 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
         break;
     }
     if (!c->is_dry && !terms->kept_version && c->response->response_code == API_RESPONSE_CODE_OK)
-        kept_paths_commit(c->s, d->job->task_config, path_terms);
+        kept_paths_commit(c->s, d->job->task_config, path_terms_of(d));
 
     struct deployed_job deployed = as_deployed(d);
     deployed.update = started ? started->key : NULL;

@@ -22,17 +22,6 @@ static struct layout layout_to_keep(const struct api_persistent_volume *v, const
     return former_layout_of_volume(v);
 }
 
-enum path_terms kept_paths_settle_terms(struct sched *s, const struct api_task_config *task, enum path_terms terms)
-{
-    const struct api_task_config *last = terms == PATHS_START_EMPTY ? volumes_last_config(s->store, task->job) : NULL;
-    if (!last) return terms;
-
-    /* The option covers a whole file, and must not undo an earlier renaming in another of its jobs. */
-    struct arena *a = &s->step.scratch;
-    struct layout before = layout_of_plan(launch_plan_make(last, a), a);
-    return layout_includes(before, layout_of_plan(launch_plan_make(task, a), a)) ? terms : PATHS_AS_SPELLED;
-}
-
 /* The layout that the volume gets if this config is deployed. */
 static struct layout layout_after(struct sched *s, const struct api_persistent_volume *v,
                                   const struct launch_plan *plan, enum path_terms terms)
@@ -43,8 +32,6 @@ static struct layout layout_after(struct sched *s, const struct api_persistent_v
     /* A method without a commit leaves the former layout in force. */
     if (terms == PATHS_STRICT && layout_includes(former_layout_of_volume(v), wanted)) return wanted;
 
-    if (terms == PATHS_AS_SPELLED) return wanted;
-
     struct api_persistent_volume settled = *v;
     volume_draft_layout(&settled, layout_to_keep(v, plan));
     settled.n_former_layout = 0;
@@ -54,8 +41,7 @@ static struct layout layout_after(struct sched *s, const struct api_persistent_v
     /* A path without files need not be named. It stays mounted, since the job may have written after the report. */
     struct layout kept = layout_new(all.n, a);
     for (uint32_t i = 0; i < all.n; i++)
-        if (i < wanted.n || (terms != PATHS_START_EMPTY && volume_lacks_files(s, v, all.sources[i])))
-            layout_add(&kept, all.paths[i], all.sources[i]);
+        if (i < wanted.n || volume_lacks_files(s, v, all.sources[i])) layout_add(&kept, all.paths[i], all.sources[i]);
     return kept;
 }
 
@@ -144,60 +130,69 @@ struct api_task_config *kept_paths_add_later(const struct store *store, struct a
 
 /* ---------------- the check ---------------- */
 
-/* Warns of an accepted loss, and fails the command for any other. Returns is_accepted. */
-static bool report_loss(struct command *c, const struct api_job_key *job, struct str path, const char *owner,
-                        bool is_accepted)
+/* The paths whose files a config would hide. The refusal names them all, since --start-empty gives them all up. */
+struct losses {
+    struct command *c;
+    const struct api_job_key *job;
+    struct str *seen; /* what has been said; the volumes of a job mostly lose the same paths */
+    uint32_t n_seen;
+    struct buf refused;
+};
+
+/* Warns of an accepted loss, and adds any other to the refusal. */
+static void note_loss(struct losses *l, struct str path, const char *owner, bool is_accepted)
 {
-    const char *name = job_key_text(job, c->a).p;
-    if (is_accepted) {
-        WARN(c, "job %s no longer has the files of %s at %.*s; none is deleted", name, owner, STR_ARG(path));
-        return true;
-    }
-    return REJECT(c,
-                  "Job %s would start without its files at %.*s, where it has had %s. Keep that mount, or "
-                  "confirm with 'aurora job run --start-empty', which deletes nothing.",
-                  name, STR_ARG(path), owner);
+    struct command *c = l->c;
+    struct str text = arena_strf(c->a, "at %.*s, where it has had %s", STR_ARG(path), owner);
+    if (is_accepted)
+        text = arena_strf(c->a, "job %s no longer has the files of %s at %.*s; none is deleted",
+                          job_key_text(l->job, c->a).p, owner, STR_ARG(path));
+    if (strs_contain(l->seen, l->n_seen, text)) return;
+    l->seen = ARENA_EXTEND(c->a, l->seen, l->n_seen, 1);
+    l->seen[l->n_seen++] = text;
+
+    if (is_accepted)
+        WARN(c, "%s", text.p);
+    else
+        buf_addf(&l->refused, "%s%s", l->refused.len ? ", and " : "", text.p);
 }
 
-static bool volumes_admit(struct command *c, const struct launch_plan *plan, enum path_terms terms)
+static void find_volume_losses(struct losses *l, const struct launch_plan *plan, enum path_terms terms)
 {
+    struct command *c = l->c;
     const struct store *store = c->s->store;
-    bool has_warned = false;
-    for (const struct api_persistent_volume *v = store_first_job_volume(store, plan->task->job); v;
+    for (const struct api_persistent_volume *v = store_first_job_volume(store, l->job); v;
          v = store_next_volume(store, VOLUMES_OF_JOB, v)) {
         if (!is_current(store, v)) continue;
         struct layout before = layout_to_keep(v, plan), after = layout_after(c->s, v, plan, terms);
         if (terms != PATHS_STRICT) before = without_mistakes(c->s, v, before, after);
-        struct str path = layout_dropped_path(before, after, c->a);
-        if (!path.p) continue;
 
-        bool is_accepted = terms >= PATHS_START_EMPTY || (terms == PATHS_REVERT && layout_includes(before, after));
-        if (is_accepted && has_warned) continue;
-        if (!report_loss(c, v->job, path, "its volume", is_accepted)) return false;
-        has_warned = true;
+        bool is_accepted = terms == PATHS_START_EMPTY || (terms == PATHS_REVERT && layout_includes(before, after));
+        struct str path;
+        for (uint32_t at = 0; (path = layout_next_dropped_path(before, after, &at, c->a)).p;)
+            note_loss(l, path, "its volume", is_accepted);
     }
-    return true;
 }
 
-static bool directories_admit(struct command *c, const struct launch_plan *plan, enum path_terms terms)
+static void find_directory_losses(struct losses *l, const struct launch_plan *plan, enum path_terms terms)
 {
-    const struct api_job_key *job = plan->task->job;
-    for (const struct api_shared_directory *d = NULL; (d = directory_next_of_job(c->s->store, job, d));) {
+    struct command *c = l->c;
+    for (const struct api_shared_directory *d = NULL; (d = directory_next_of_job(c->s->store, l->job, d));) {
         if (!directory_has_files(d) || keeps_directory(c->s, d, plan)) continue;
 
         bool is_only_absent = !storage_is_mounted(plan, d->key) && !hides_directory(c->s, d, plan);
-        bool is_accepted = terms >= PATHS_START_EMPTY || (terms == PATHS_REVERT && is_only_absent);
+        bool is_accepted = terms == PATHS_START_EMPTY || (terms == PATHS_REVERT && is_only_absent);
         const char *owner = arena_textf(c->a, "the shared directory \"%.*s\"", STR_ARG(d->key->name));
-        if (!report_loss(c, job, directory_path_of_job(d, job), owner, is_accepted)) return false;
+        note_loss(l, directory_path_of_job(d, l->job), owner, is_accepted);
     }
-    return true;
 }
 
 /* The files of a host are in no layout, so only the last config tells of them. */
-static bool host_paths_admit(struct command *c, const struct launch_plan *plan, enum path_terms terms)
+static void find_host_losses(struct losses *l, const struct launch_plan *plan, enum path_terms terms)
 {
-    const struct api_task_config *last = volumes_last_config(c->s->store, plan->task->job);
-    if (!last || terms == PATHS_REVERT) return true;
+    struct command *c = l->c;
+    const struct api_task_config *last = volumes_last_config(c->s->store, l->job);
+    if (!last || terms == PATHS_REVERT) return;
 
     struct launch_volumes before = launch_volumes(launch_plan_make(last, c->a));
     struct layout after = layout_of_plan(plan, c->a);
@@ -206,12 +201,11 @@ static bool host_paths_admit(struct command *c, const struct launch_plan *plan, 
             if (!str_eq(after.paths[i], v->container_path)) continue;
 
             /* An import has brought the files. */
-            if (store_first_job_volume(c->s->store, plan->task->job) && !task_data_mb(last)) continue;
+            if (store_first_job_volume(c->s->store, l->job) && !task_data_mb(last)) continue;
             const char *owner = arena_textf(c->a, "the host's %.*s", STR_ARG(v->host_path));
-            if (!report_loss(c, plan->task->job, after.paths[i], owner, terms >= PATHS_START_EMPTY)) return false;
+            note_loss(l, after.paths[i], owner, terms == PATHS_START_EMPTY);
         }
     }
-    return true;
 }
 
 bool kept_paths_admit_successor(struct command *c, const struct api_task_config *task, const struct api_job_key *left)
@@ -237,8 +231,16 @@ bool kept_paths_admit(struct command *c, const struct api_task_config *task, enu
 {
     if (!has_kept_paths(c->s->store, task->job) && !task_is_extended(task)) return true;
     const struct launch_plan *plan = launch_plan_make(task, c->a);
-    terms = kept_paths_settle_terms(c->s, task, terms);
-    return volumes_admit(c, plan, terms) && directories_admit(c, plan, terms) && host_paths_admit(c, plan, terms);
+    struct losses l = { .c = c, .job = task->job };
+    find_volume_losses(&l, plan, terms);
+    find_directory_losses(&l, plan, terms);
+    find_host_losses(&l, plan, terms);
+    if (!l.refused.len) return true;
+
+    return REJECT(c,
+                  "Job %s would start without its files %s. Keep each such mount, or confirm with 'aurora job run "
+                  "--start-empty', which deletes nothing.",
+                  job_key_text(task->job, c->a).p, buf_take(&l.refused, c->a).p);
 }
 
 void kept_paths_commit(struct sched *s, const struct api_task_config *task, enum path_terms terms)

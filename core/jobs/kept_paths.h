@@ -9,16 +9,13 @@ enum path_terms {
     PATHS_STRICT,      /* for a method that does not call kept_paths_commit() */
     PATHS_NEW_CONFIG,  /* the mounts of a volume without files may be corrected */
     PATHS_REVERT,      /* an earlier version may also lack later paths */
-    PATHS_START_EMPTY, /* a loss only gets a warning */
-    PATHS_AS_SPELLED,  /* likewise, and new names count as they stand, for a user who has moved the files */
+    PATHS_START_EMPTY, /* what PATHS_NEW_CONFIG refuses only gets a warning */
 };
 
 /* The task must be valid. False if the command has failed. */
 bool kept_paths_admit(struct command *c, const struct api_task_config *task, enum path_terms terms);
 /* The same for a job of an application's file, which the job `left` has left. A file does not tell of a renaming. */
 bool kept_paths_admit_successor(struct command *c, const struct api_task_config *task, const struct api_job_key *left);
-/* The terms for kept_paths_commit(). They depend on the job's last config, so they are settled before it changes. */
-enum path_terms kept_paths_settle_terms(struct sched *s, const struct api_task_config *task, enum path_terms terms);
 /* The config is deployed, so the paths that it drops are given up. */
 void kept_paths_commit(struct sched *s, const struct api_task_config *task, enum path_terms terms);
 /* The earlier config, or a copy of it in `a` that also mounts the shared directories which the job has used since.

@@ -74,15 +74,21 @@ bool layout_includes(struct layout whole, struct layout part)
     return true;
 }
 
-struct str layout_dropped_path(struct layout before, struct layout after, struct arena *a)
+struct str layout_next_dropped_path(struct layout before, struct layout after, uint32_t *at, struct arena *a)
 {
     /* A new mount may also hide a part of an old one. */
-    for (uint32_t i = 0; i < before.n + after.n; i++) {
+    while (*at < before.n + after.n) {
+        uint32_t i = (*at)++;
         struct str path = i < before.n ? before.paths[i] : after.paths[i - before.n];
         struct str had = shown_at(before, path, a);
         if (is_of_volume(had) && !str_eq(had, shown_at(after, path, a))) return path;
     }
     return (struct str){ 0 };
+}
+
+struct str layout_dropped_path(struct layout before, struct layout after, struct arena *a)
+{
+    return layout_next_dropped_path(before, after, &(uint32_t){ 0 }, a);
 }
 
 /* ---------------- another spelling ---------------- */

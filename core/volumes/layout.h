@@ -28,6 +28,8 @@ struct layout layout_keeping(struct layout stored, struct layout wanted, struct 
 bool layout_includes(struct layout whole, struct layout part);
 /* A path at which `before` shows files of the volume, and `after` does not show the same. Unset: there is none. */
 struct str layout_dropped_path(struct layout before, struct layout after, struct arena *a);
+/* Each of those paths in turn, some perhaps twice. *at begins at 0. */
+struct str layout_next_dropped_path(struct layout before, struct layout after, uint32_t *at, struct arena *a);
 bool layout_has_source(struct layout l, struct str source);
 
 /* As an archive has it: a line "SOURCE PATH" for each mount of the volume. */

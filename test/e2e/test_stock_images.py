@@ -120,7 +120,7 @@ class StockImages(OnAgents):
         self.wait_updates()
         self.kill_all()
         linked = {"job": key, "cpus": 0.1, "ram": "64 MB", "command": IDLE,
-                  "data": {"size": "10 MB", "mounts": {"link": "/a"}}, **job}
+                  "data": {"size": "10 MB", "mounts": {"link": "/link"}}, **job}
         response = self.c.rpc("applyJob", request={"file": json.dumps(linked), "startEmpty": True})
         self.assertEqual(response["responseCode"], "OK", response)
         self.wait_reason("parts", "is a file or a link")

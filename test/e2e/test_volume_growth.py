@@ -274,6 +274,14 @@ class WarningTest(GrowthCase):
         self.assertIn("--start-empty", release(whole, status=10))
         release(service(mount="/srv"))
 
+    @unittest.skipIf(IS_REAL, "its agents are simulated")
+    def test_start_empty_gives_up_only_the_paths_that_the_refusal_names(self):
+        self.c = self.enterContext(Cluster(flags=FLAGS, simulate=True))
+        self.run_client("job run KEY", service(mounts={name: f"/srv/{name}" for name in "abc"}))
+        for options, status in ("", 10), ("--start-empty", 0):
+            said = self.run_client(f"job run {options} KEY", service(mount="/srv/a"), status=status)
+            self.assertEqual([f"at /srv/{name}" in said for name in "abc"], [False, True, True], said)
+
     @extended
     def test_a_drain_and_a_deletion_name_what_they_affect(self):
         self.c = self.enterContext(Cluster(flags=FLAGS))

@@ -46,7 +46,7 @@ class OwnersTest(TransferCase):
         self.wait(lambda: (self.files("db") / "log").read_text() == "1234:4321\n" * 2, "the start after the import")
 
         # No other user may own a directory in which root follows names.
-        self.aurora("job run --start-empty @db", job | {"data": {"size": 50, "mounts": {"inner": "/srv"}}})
+        self.aurora("job run --start-empty @db", job | {"data": {"size": 50, "mounts": {"inner": "/srv/inner"}}})
         self.assertEqual(self.files("db").stat().st_uid, 0)
 
 

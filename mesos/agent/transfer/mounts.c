@@ -40,8 +40,8 @@ static bool matches_loader(const struct copy_options *o, struct copy_result *r, 
         if (cover_includes(o->cover, arena_textf(a, ".%.*s", STR_ARG(source))) && !cover_includes(o->cover, old))
             continue;
         return copy_fail(r,
-                         "the copy has the files of %s in the directory %s of its volume. Give that path the same "
-                         "name in \"data.mounts\", and deploy with --start-empty",
+                         "the copy has the files of %s in the directory %s of its volume. Restore it for a job "
+                         "that has no volume yet, and gives that path the same name in \"data.mounts\"",
                          log_value(path).text, log_value(copied).text);
     }
     return true;
