@@ -13,6 +13,9 @@
 #include "core/store/volume_records.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_data.h"
+#include "core/thrift/task_routes.h"
+#include "core/volumes/volume_use.h"
 
 #include <assert.h>
 
@@ -37,7 +40,36 @@ static struct resizing resizing_of(struct sched *s, struct task_list present, in
     return r;
 }
 
-static void plan_resizing(struct command *c, struct call_plan *plan, struct task_list present, int32_t count)
+/* A volume counts as having files until its agent has reported otherwise. */
+static bool instance_has_files(const struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    const struct api_persistent_volume *v = store_instance_volume(s->store, job, instance);
+    return v && v->state != API_VOLUME_STATE_CREATING && !volume_lacks_files(s, v, STR("/"));
+}
+
+/* It is a harm if visitors would reach a new, empty volume beside one with files. */
+static void plan_empty_volumes(struct command *c, struct call_plan *plan, const struct api_task_config *task,
+                               const int32_t *added, uint32_t n_added, int32_t count)
+{
+    if (!task || !task_data_mb(task) || !task_routes(task, c->a).n) return;
+
+    bool has_files = false;
+    for (int32_t id = 0; id < count && !has_files; id++) has_files = instance_has_files(c->s, task->job, id);
+    if (!has_files) return;
+
+    int32_t *empty = ARENA_ARRAY(c->a, int32_t, n_added);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < n_added; i++)
+        if (!instance_has_files(c->s, task->job, added[i])) empty[n++] = added[i];
+    if (!n) return;
+
+    plan_add(plan, API_PLAN_STEP_KIND_HARM,
+             "Visitors would reach an empty volume on %s, since each instance has its own. Only \"storage\" is shared.",
+             plan_instances(plan, empty, n));
+}
+
+static void plan_resizing(struct command *c, struct call_plan *plan, const struct api_job_record *record,
+                          struct task_list present, int32_t count)
 {
     /* The command will reject a larger number, which must not cost memory here. */
     if (!plan_is_needed(plan) || !job_size_ok(c, count ? count : 1)) return;
@@ -50,6 +82,7 @@ static void plan_resizing(struct command *c, struct call_plan *plan, struct task
         if (at == present.n || present.v[at]->instance_id != id) added[n++] = id;
     }
     if (n) plan_add(plan, API_PLAN_STEP_KIND_START, "This starts %s.", plan_instances(plan, added, n));
+    if (n) plan_empty_volumes(c, plan, record_job(c->s, record).task_config, added, n, count);
     plan_add_tasks(plan, API_PLAN_STEP_KIND_STOP, "stops", r.removed);
 
     if (r.needs_update)
@@ -193,7 +226,7 @@ void cmd_scale_job(struct command *c)
         plan_add(&plan, API_PLAN_STEP_KIND_CHANGE, "Future runs have %s.",
                  command_count(c, (uint32_t)args->instances, "instance"));
     else
-        plan_resizing(c, &plan, present, args->instances);
+        plan_resizing(c, &plan, r, present, args->instances);
     if (c->response->response_code != API_RESPONSE_CODE_OK || !plan_settle(c, &plan)) return;
 
     warn_of_renumbering(c, r, args->instances);

@@ -282,6 +282,20 @@ class WarningTest(GrowthCase):
             said = self.run_client(f"job run {options} KEY", service(mount="/srv/a"), status=status)
             self.assertEqual([f"at /srv/{name}" in said for name in "abc"], [False, True, True], said)
 
+    @unittest.skipIf(IS_REAL, "its agents are simulated")
+    def test_scaling_asks_before_visitors_reach_an_empty_volume(self):
+        self.c = self.enterContext(Cluster(flags=FLAGS, simulate=True))
+        site = {"ports": ["http"], "routes": [{"host": "shop.test", "certificate": "none"}]}
+        self.run_client("job run KEY", database(1, **site))
+        self.assertIn("an empty volume on instance 1", self.run_client("job scale KEY 2", status=4))
+        self.assertEqual(len(self.volumes()), 1)
+        self.run_client("job scale --yes KEY 2")
+
+        # An instance that returns has its files.
+        self.run_client("job scale KEY 1")
+        wait_until(lambda: not self.c.tasks(statuses=["KILLING"]), 60)
+        self.run_client("job scale KEY 2")
+
     @extended
     def test_a_drain_and_a_deletion_name_what_they_affect(self):
         self.c = self.enterContext(Cluster(flags=FLAGS))

@@ -112,15 +112,22 @@ const struct verb job_revert = {
 };
 
 static const struct option scale_options[] = {
-    GROUP(job_options),  ARGUMENT("N", parse_int, &o.instances, "the number of instances"),
-    GROUP(plan_options), GROUP(rollout_options),
-    OPTIONS_END,
+    GROUP(job_options),     ARGUMENT("N", parse_int, &o.instances, "the number of instances"),
+    GROUP(plan_options),    GROUP(consent_options),
+    GROUP(rollout_options), OPTIONS_END,
 };
 
 static enum status scale(struct cluster *c)
 {
     struct api_scale_job_args args = { &o.key.job, true, o.instances };
     if (client.dry_run) return plan_show(c, API_METHOD_SCALE_JOB, &args);
+
+    struct api_response *dry = NULL;
+    enum status st = rpc_wait_ready(c);
+    if (!st) st = rpc_dry_run(c, API_METHOD_SCALE_JOB, &args, &dry);
+    if (st) return status_of_rejection(c, &o.key, st);
+    st = consent_obtain(dry->plan, API_METHOD_SCALE_JOB, "The job was not scaled.");
+    if (st) return st;
 
     struct rollout rollout = {
         .cluster = c, .key = &o.key, .stops_job = o.instances == 0, .is_scaling = true, .action = "SCALE"
