@@ -64,7 +64,7 @@ const struct method platform_methods[API_METHODS] = {
     /* It stores nothing, and each edge calls it every second, so it is not audited as a write is. */
     READS(REPORT_TRAFFIC, .grant = BY_EDGE, .is_for_machines = true, .needs_leader = true, .also_for = "getEdgeState",
           .run = cmd_report_traffic),
-    READS(GET_EDGE_CERTIFICATES, .grant = BY_EDGE, .is_for_machines = true, .needs_leader = true, .checks_arguments = true,
-          .also_for = "getEdgeState", .run = cmd_get_edge_certificates),
+    READS(GET_EDGE_CERTIFICATES, .grant = BY_EDGE, .is_for_machines = true, .needs_leader = true,
+          .checks_arguments = true, .also_for = "getEdgeState", .run = cmd_get_edge_certificates),
 };
 /* clang-format on */

@@ -131,6 +131,9 @@ class CopiesTest(DirectoryCase):
         self.aurora(f"volume use --stop --id {volume} @web/0")
         self.assertEqual(len(self.c.tasks(jobName="web", statuses=["RUNNING"])), 1)
 
+        self.load("--detach --shared @up", damaged)
+        self.assertTrue((self.scope / "up/damaged").exists())
+
     @extended
     @unittest.skipIf(IS_REAL, "it sets the work directory of mesos-local")
     def test_a_directory_is_deleted_without_room_for_a_sandbox(self):

@@ -9,6 +9,7 @@ struct transfer_watch {
     struct cluster *cluster;
     const struct job_key *key; /* with one instance, unless it is that of a shared directory */
     bool is_shared;
+    bool detaches; /* the command ends when the data is in place */
     bool is_rehearsal, is_download;
     bool has_target; /* the transfer's new volume exists */
     struct api_volume_transfer transfer;

@@ -401,7 +401,7 @@ static enum status store_update_settings(const struct job *job)
     enum status st = rpc_fetch(watch.cluster, API_METHOD_PLAN_JOB, &(struct api_plan_job_args){ .request = &request },
                                &api_plan_job_result_desc, &plan);
 
-    /* Store only the settings of the job that runs. Any other action would be a deployment that nobody has asked for. */
+    /* Store only the settings of the job that runs. Any other action would be a deployment that nobody wants. */
     if (!st && plan.action == API_DEPLOY_ACTION_NONE)
         st = rpc_do(watch.cluster, API_METHOD_APPLY_JOB, &(struct api_apply_job_args){ &request }, RPC_REPEAT);
     if (st) say("The data is restored, but the file's \"update\" is not stored. Run the file.");
@@ -451,6 +451,7 @@ static const struct option restore_options[] = {
     FLAG("rehearse", 0, &watch.is_rehearsal, "only load the dump into a scratch volume, and delete that"),
     FLAG("yes", 'y', &o.yes, "do not ask"),
     VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it is not deployed yet, or is to load a dump"),
+    DETACH_OPTION(watch),
     GROUP(jobfile_options),
     OPTIONS_END,
 };

@@ -139,5 +139,6 @@ static enum status await_users_of_directory(const struct transfer_watch *w)
 
 enum status target_await_services(const struct transfer_watch *w)
 {
+    if (w->detaches) return STATUS_OK;
     return w->is_shared ? await_users_of_directory(w) : await_instance(w);
 }

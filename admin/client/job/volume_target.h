@@ -7,6 +7,8 @@
 #include "core/thrift/task_data.h"
 
 #define SHARED_OPTION(watch) FLAG("shared", 0, &(watch).is_shared, "the key is ROLE/ENV/NAME of a shared directory")
+#define DETACH_OPTION(watch)                                                                                           \
+    FLAG("detach", 'd', &(watch).detaches, "exit when the data is in place, without waiting for the services")
 
 /* Sets `instance` and `shared` in the arguments of a call. */
 #define TARGET_SET(args, w)                                                                                            \

@@ -193,6 +193,7 @@ static const struct option import_options[] = {
     VALUE("size", 0, "MB", parse_count, &o.size_mb,
           "the size of what a pipe or gzip brings, so that the volume fits it"),
     VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it has not been deployed yet"),
+    DETACH_OPTION(watch),
     GROUP(jobfile_options),
     OPTIONS_END,
 };
@@ -233,6 +234,7 @@ static const struct option move_options[] = {
     VALUE("to", 0, "HOST", parse_text, &o.host, "the new host (default: any on which the instance fits)"),
     FLAG("yes", 'y', &o.yes, "do not ask"),
     FLAG("dry-run", 0, &o.dry_run, "only check that the move could begin"),
+    DETACH_OPTION(watch),
     OPTIONS_END,
 };
 
@@ -267,6 +269,7 @@ static const struct option use_options[] = {
     SHARED_OPTION(watch),
     FLAG("stop", 0, &o.stop, "restart the instance if it is running"),
     FLAG("force", 0, &o.force, "accept a volume that is listed as incomplete"),
+    DETACH_OPTION(watch),
     OPTIONS_END,
 };
 

@@ -29,13 +29,6 @@ done
 AURORA_CONFIG_ROOT=$HOME AURORA_URL=http://127.0.0.1:{HTTP_PORT} "$@"
 """
 
-# A transfer prints one line when its data is in place, and then only waits for the services that use it.
-UNTIL_SWITCH = """
-exec 3< <(exec "$@")
-client=$!
-if read -r -u 3; then kill "$client" 2>/dev/null || true; else wait "$client"; fi
-"""
-
 
 class Rejection(Failure):
     """The scheduler has responded, and trying again would not help."""
@@ -51,11 +44,6 @@ def run(machine: Machine, *argv: str, timeout: float = TIMEOUT_S) -> str:
 
 def aurora(machine: Machine, *args: str, timeout: float = TIMEOUT_S) -> str:
     return run(machine, "aurora", *args, timeout=timeout)
-
-
-def until_switch(*args: str) -> list[str]:
-    """The command line of an `aurora volume import` or `move` whose caller judges the services itself, and later."""
-    return bash(UNTIL_SWITCH, "aurora", *args)
 
 
 def admin(machine: Machine, *args: str, timeout: float = TIMEOUT_S) -> str:

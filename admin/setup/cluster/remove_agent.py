@@ -96,7 +96,9 @@ def follows_storage(r: Removal, volume: Any) -> bool:
 
 
 def move_command(r: Removal, volume: Any) -> list[str]:
-    return ["volume", "move", "--yes", *(["--to", r.options.to] if r.options.to else []), instance_text(volume)]
+    """await_service() judges the instance afterwards."""
+    target = ["--to", r.options.to] if r.options.to else []
+    return ["volume", "move", "--yes", "--detach", *target, instance_text(volume)]
 
 
 def move_obstacle(r: Removal, volume: Any) -> str:
@@ -132,9 +134,7 @@ def move_volume(r: Removal, volume: Any) -> None:
         if not any(v["id"] == volume["id"] and is_current(v) for v in r.volumes()):
             break
         try:
-            command = move_command(r, volume)
-            moved = client.attempt(r.cluster.here, *client.until_switch(*command), timeout=COPY_S)
-            r.cluster.here.checked(f"`aurora {' '.join(command)}`", moved)
+            client.aurora(r.cluster.here, *move_command(r, volume), timeout=COPY_S)
         except Failure as e:
             if attempt == MOVE_ATTEMPTS:
                 raise

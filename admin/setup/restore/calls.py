@@ -126,9 +126,9 @@ def import_data(machine: Machine, name: str, size_mb: int, dump_command: list[st
     """A failure is only printed, so that the other data comes back. The name then stays awaited.
 
     owners: the ids to change, and their replacements."""
-    # A service may need data that is imported after its own.
-    arguments = client.until_switch("volume", "import", "--stop", "--yes", f"--size={size_mb}",
-                                    *volume_arguments(name), "-")
+    # Do not wait for the services: one may need data that is imported after its own.
+    arguments = ["aurora", "volume", "import", "--stop", "--yes", "--detach", f"--size={size_mb}",
+                 *volume_arguments(name), "-"]
     if owners:
         errors = import_with_owners(machine, arguments, dump_command, owners)
     else:
