@@ -1,4 +1,6 @@
-"""What the client says and asks around a release. test/unit/platform/release.c and test/sim/releases.c have the rules."""
+"""What the client says and asks around a release.
+
+test/unit/platform/release.c and test/sim/releases.c have the rules."""
 import base64
 import json
 import os
