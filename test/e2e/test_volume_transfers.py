@@ -299,6 +299,9 @@ class ClusterTest(TransferCase):
         self.aurora("job run @rival", rival | {"cpus": 0.1, "ports": whole["ports"]})
         holder = "Port 9100 is in use by www-data/prod/rival"
         self.wait(lambda: holder in self.aurora("volume move --dry-run @db/0", status=10), "who has the port")
+
+        # A stopped job would keep its port.
+        self.aurora("job run @rival", rival)
         self.aurora("job stop @rival")
         self.assertEqual(self.running("db"), task)
 
@@ -385,7 +388,7 @@ class ClusterTest(TransferCase):
         first = self.spawn("volume export --stop @db/0 -")
         first.stdout.read(1)
         second = self.spawn("volume move --yes @db/1")
-        self.wait(lambda: "max_unavailable" in str(self.listed("transfers")), "the move waits")
+        self.wait(lambda: "the export of" in str(self.listed("transfers")), "the move waits")
         self.assertEqual(self.running("db")["instanceId"], 1)
         first.stdout.read()
         self.assertEqual([first.wait(DEADLINE_S), second.wait(DEADLINE_S)], [0, 0])
