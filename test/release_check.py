@@ -25,6 +25,7 @@ LOCAL_MODULES = ["test_dump_presets", "test_dump_rehearsals", "test_image_volume
 CLUSTER_CASES = ",".join(f"test_setup_machines.LifeTest.test_{name}" for name in (
     "1_the_last_release_runs_a_shop", "2_an_interrupted_upgrade_completes", "2_the_way_back_restarts_no_task",
     "6_a_lost_server_is_replaced_under_a_new_name", "9_the_agent_with_the_data_is_removed"))
+MODULE_LIMIT_S = 5400  # it only ends a module that hangs: some need half an hour on a slow machine
 GUEST_MODULE = "test_task_cgroups"
 
 
@@ -51,7 +52,7 @@ def release_plan() -> Plan:
 
     def cases(name: str, match: str, tiers: str, **variables: str) -> Step:
         return script(name, "test/run.py", "--build", "build", "--only", "e2e", "--no-optional-skips", "--jobs", "1",
-                      "--tier", tiers, "--match", match, **variables)
+                      "--tier", tiers, "--match", match, TEST_TIMEOUT_S=str(MODULE_LIMIT_S), **variables)
 
     # No later step repeats the cases of `ci`, so it must skip none.
     return Plan(Step("ci", [".ci/run"], last_line=r", 0 skipped$"),

@@ -40,7 +40,8 @@ from tiers import CI, FULL, NO_CASE, QUICK, TIERS, file_tier, possible_tiers
 
 KINDS = ["unit", "e2e", "sim"]
 TIER_GROUPS = {"all": [QUICK, CI, FULL], "extended": [CI, FULL]}
-TIMEOUT_S = 3600 if "TEST_MESOS_BIN" in os.environ else 1800  # a real agent may run in a slow guest
+# After which a program counts as hanging. A real agent may run in a slow guest.
+TIMEOUT_S = int(os.environ.get("TEST_TIMEOUT_S") or (3600 if "TEST_MESOS_BIN" in os.environ else 1800))
 SKIPS = "test/data/skips.toml"
 SLOWEST = 10
 OUTPUT_LINES = 200  # of a program that failed

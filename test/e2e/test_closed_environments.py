@@ -43,7 +43,7 @@ def service(key, **fields):
     """Its health check calls the job by name, and the instance as the members of a cluster do."""
     name = key.rpartition("/")[2]
     health = {"command": f"wget -qO- http://{name}:5432/ http://0.all.{name}:5432/", "every": "2s",
-              "timeout": "1m", "grace": "5m"}
+              "timeout": "15s", "grace": "5m"}
     return container(key, "echo $KEY >/www/index.html; exec httpd -f -p 5432 -h /www",
                      ports={"main": {"container": 5432}}, health=health, **fields)
 
