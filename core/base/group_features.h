@@ -7,10 +7,12 @@
 enum group_features {
     GROUP_FEATURES_NONE = 0,     /* Java Aurora, or a voter that has not reported yet */
     GROUP_FEATURES_PREVIOUS = 7, /* PREVIOUS_RELEASE, and also 0.10.0 */
-    GROUP_FEATURES_OWN = 7,
+    GROUP_FEATURES_OWN = 8,
 };
 
 /* The oldest release whose programs may run beside these. */
 #define PREVIOUS_RELEASE "0.11.0"
+/* The first release with GROUP_FEATURES_OWN. */
+#define OWN_FEATURES_RELEASE "0.12.0"
 
 #endif

@@ -40,6 +40,10 @@ static void warn_if_confined(struct command *c, const struct api_task_config *ta
 
 static bool group_accepts(struct command *c, const struct api_task_config *task)
 {
+    if (!sched_group_is_behind(c->s)) return true;
+
+    const char *new_field = jobspec_field_beyond_previous(task, c->a);
+    if (new_field) return command_group_is_current(c, arena_textf(c->a, "Field \"%s\"", new_field));
     if (!sched_group_is_mixed(c->s)) return true;
 
     const char *field = jobspec_field_beyond_aurora(task, c->a);

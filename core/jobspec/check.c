@@ -28,9 +28,7 @@ static void check_options(const struct api_task_config *task, struct jobspec_rep
     for (uint32_t i = 0; i < task->n_metadata && r->n_warnings < LIMIT_JOB_WARNINGS; i++) {
         const struct api_metadata *m = &task->metadata[i];
         struct str name = m->key;
-        if (!strip_prefix(&name, OPTION_PREFIX) || metadata_is_preference(m) || metadata_is_secret(m) ||
-            metadata_is_per_agent(m) || metadata_is_route_detail(m))
-            continue;
+        if (!strip_prefix(&name, OPTION_PREFIX) || metadata_is_part_of_field(m)) continue;
 
         const struct field *f = field_of_metadata(m->key);
         const char *key = report_quote(r, m->key);
@@ -108,7 +106,7 @@ bool jobspec_check_task(const struct api_task_config *task, struct jobspec_repor
 {
     if (!check_per_agent(task, report) || !check_secrets(task, report) || !check_docker_owner(task, report))
         return false;
-    if (!check_routes(task, report) || !check_backup(task, report)) return false;
+    if (!check_routes(task, report) || !check_backup(task, report) || !check_scratch(task, report)) return false;
     check_options(task, report);
     check_constraints(task, report);
     check_docker_parameters(task, report);

@@ -39,10 +39,11 @@ bool check_variables(struct checked_task *t, const char *where, const struct api
 void check_variable_names(const struct api_task_config *task, const struct api_command_task *command,
                           struct jobspec_report *report);
 
-/* check_images.c: `pull`, `registry`, `docker.owner` and `data.mounts` */
+/* check_images.c: `pull`, `registry`, `docker.owner`, `data.mounts` and `data.scratch` */
 bool check_docker_owner(const struct api_task_config *task, struct jobspec_report *report); /* for any task */
 bool check_pull(const struct checked_task *t);
 bool check_data_mounts(const struct checked_task *t);
+bool check_scratch(const struct api_task_config *task, struct jobspec_report *r); /* for any task */
 
 /* check_shell_place.c: `docker.init` and `process_group`, for any task. */
 bool check_shell_place(const struct api_task_config *task, const struct api_command_task *command,

@@ -108,3 +108,31 @@ bool check_data_mounts(const struct checked_task *t)
         if (!check_data_mount(t, i)) return false;
     return true;
 }
+
+/* ---- data.scratch ---- */
+
+static bool check_scratch_path(const struct launch_plan *plan, struct str path, struct jobspec_report *r)
+{
+    const char *problem = mount_point_problem(path, MOUNT_OF_SANDBOX);
+    if (problem) return report_error(r, NULL, "a path of \"data.scratch\" %s (got %s)", problem, report_quote(r, path));
+
+    /* What lies at or below a mount is a part of that mount. */
+    struct str mount = plan_mount_over(plan, path);
+    if (!mount.p) return true;
+    return report_error(r, NULL, "a path of \"data.scratch\" must not lie at or below the mount %s (got %s)",
+                        report_quote(r, mount), report_quote(r, path));
+}
+
+bool check_scratch(const struct api_task_config *task, struct jobspec_report *r)
+{
+    if (!task_option(task, OPTION_DATA_SCRATCH).p) return true;
+    const struct launch_plan *plan = launch_plan_make(task, r->arena);
+    if (!plan->has_data) return report_error(r, NULL, "\"data.scratch\" requires \"data.size\"");
+    if (!plan->has_image) return report_error(r, NULL, "\"data.scratch\" requires \"docker\" or \"image\"");
+    if (plan->n_scratch > LIMIT_TASK_DATA_MOUNTS)
+        return report_error(r, NULL, "\"data.scratch\" must have at most %d paths", LIMIT_TASK_DATA_MOUNTS);
+
+    for (uint32_t i = 0; i < plan->n_scratch; i++)
+        if (!check_scratch_path(plan, plan->scratch[i], r)) return false;
+    return true;
+}

@@ -69,7 +69,10 @@ static bool check_entry(const struct checked_task *t, uint32_t index)
 
     const char *other = other_mount(t, index);
     if (other) return report_error(r, NULL, "storage: the path of %s collides with %s (got %s)", name, other, path);
-    return true;
+
+    const struct api_directory_policy *p = task_directory_policy(t->task, mount.name, r->arena);
+    const char *field = arena_textf(r->arena, "storage.%.*s.backup.exclude", STR_ARG(mount.name));
+    return !p || check_excluded(field, p->exclude, p->n_exclude, r);
 }
 
 bool check_storage(const struct checked_task *t)

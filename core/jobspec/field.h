@@ -196,7 +196,14 @@ struct str read_map_value(struct draft *d, const struct field *f, const struct n
 void json_add_map_fields(struct buf *out, const struct str *keys, const struct str *values, uint32_t n);
 /* Stores an object of strings at f->stored, in the order of their names, unless it is empty; and writes it. */
 void read_sorted_map(struct draft *d, const struct field *f, const struct node *n);
+typedef struct str entry_reader(struct draft *d, const struct field *f, const struct node *entry);
+void read_sorted_entries(struct draft *d, const struct field *f, const struct node *n, entry_reader *read_entry);
 void write_map(const struct draft *d, const struct field *f, struct buf *out);
+/* Whether a field without .metadata exports this entry. */
+bool metadata_is_part_of_field(const struct api_metadata *m);
+/* type_paths.c: the paths of a list, which may be NULL, in order and each once. Returns their number. */
+uint32_t read_paths(struct draft *d, const struct field *f, const struct node *n, struct str **ret);
+void json_add_paths_field(struct buf *out, const char *name, const struct str *paths, uint32_t n);
 /* type_headers.c: whether the check of any process has `headers`. */
 bool has_check_headers(const struct draft *d, const struct field *f);
 /* type_variables.c: values of field.needs_0_4, which also look at the sidecars. */
@@ -206,6 +213,7 @@ bool has_secret_env_files(const struct draft *d, const struct field *f);
 bool check_routes(const struct api_task_config *task, struct jobspec_report *r);
 /* type_backup.c: likewise. */
 bool check_backup(const struct api_task_config *task, struct jobspec_report *r);
+bool check_excluded(const char *field, const struct str *paths, uint32_t n, struct jobspec_report *r);
 /* type_placement.c: whether `prefer` exports this entry. */
 bool metadata_is_preference(const struct api_metadata *m);
 /* type_secrets.c: whether `secrets` exports this entry, and whether a task with sorted metadata may name its

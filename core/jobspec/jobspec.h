@@ -92,6 +92,8 @@ bool jobspec_check_task(const struct api_task_config *task, struct jobspec_repor
 const char *jobspec_newer_field(const struct api_task_config *task, struct arena *a);
 /* The name of such a field, or of another with which Java Aurora would run the task wrongly; or NULL. */
 const char *jobspec_field_beyond_aurora(const struct api_task_config *task, struct arena *a);
+/* The name of a field of the task that the previous release lacks, or NULL. */
+const char *jobspec_field_beyond_previous(const struct api_task_config *task, struct arena *a);
 /* Gives a task of CommandExecutor the executor name that its fields call for (core/thrift/command_task.h), whichever
  * of the two it had. A Docker task without an executor gets one if it needs it. Returns jobspec_newer_field(). */
 const char *jobspec_name_executor(struct api_task_config *task, struct arena *a);

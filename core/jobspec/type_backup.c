@@ -1,5 +1,7 @@
 /* The field `data.backup`. core/platform/backup/offsite checks its schedule. */
+#include "core/base/limits.h"
 #include "core/jobspec/field.h"
+#include "core/launch/sandbox.h"
 
 #include <math.h>
 
@@ -10,6 +12,7 @@ enum { DUMP_COMMAND_BYTES = 4096 };
 static const struct field while_field = { .name = "data.backup.while" };
 static const struct field dump_field = { .name = "data.backup.dump" };
 static const struct field rehearse_field = { .name = "data.backup.rehearse" };
+static const struct field exclude_field = { .name = "data.backup.exclude" };
 static const struct field keep_field = { .name = "data.backup.keep", .max = BACKUP_MAX_KEPT };
 static const struct field time_limit_field = { .name = "data.backup.time_limit", .min = 1, .max = BACKUP_MAX_SECS };
 static const char *const periods[] = { "hours", "days", "weeks", "months", NULL };
@@ -17,6 +20,14 @@ static const char *const periods[] = { "hours", "days", "weeks", "months", NULL 
 static bool command_fits(struct str command)
 {
     return command.n <= DUMP_COMMAND_BYTES && !(command.n && memchr(command.p, 0, command.n));
+}
+
+static const char *excluded_path_problem(struct str path)
+{
+    if (str_has_prefix(path, "/")) return "must be relative to the top of what is copied, such as \"cache\"";
+    if (path.n > LIMIT_TASK_FILE_PATH_BYTES) return "is too long";
+    if (path.n && memchr(path.p, '*', path.n)) return "must name a file or a directory, without a pattern";
+    return sandbox_path_problem(path);
 }
 
 static bool check_dump(const struct api_task_config *task, const struct api_dump_method *dump, struct jobspec_report *r)
@@ -31,6 +42,19 @@ static bool check_dump(const struct api_task_config *task, const struct api_dump
     return true;
 }
 
+bool check_excluded(const char *field, const struct str *paths, uint32_t n, struct jobspec_report *r)
+{
+    if (n > BACKUP_MAX_EXCLUDED)
+        return report_error(r, NULL, "field \"%s\" must have at most %d paths (got %u)", field, BACKUP_MAX_EXCLUDED, n);
+
+    for (uint32_t i = 0; i < n; i++) {
+        const char *problem = excluded_path_problem(paths[i]);
+        if (problem)
+            return report_error(r, NULL, "a path of \"%s\" %s (got %s)", field, problem, report_quote(r, paths[i]));
+    }
+    return true;
+}
+
 bool check_backup(const struct api_task_config *task, struct jobspec_report *r)
 {
     if (!task_option(task, OPTION_DATA_BACKUP).p) return true;
@@ -38,6 +62,7 @@ bool check_backup(const struct api_task_config *task, struct jobspec_report *r)
     if (!p || (p->mode != API_BACKUP_MODE_IDLE && !p->cron.p))
         return report_error(r, NULL, "metadata \"" OPTION_DATA_BACKUP "\" must be a valid BackupPolicy as JSON");
     if (!task_data_mb(task)) return report_error(r, NULL, "field \"data.backup\" requires \"data.size\"");
+    if (!check_excluded("data.backup.exclude", p->exclude, p->n_exclude, r)) return false;
     if (p->dump) return check_dump(task, p->dump, r);
 
     if (task->is_service && p->mode == API_BACKUP_MODE_IDLE)
@@ -104,7 +129,7 @@ static void read_keep(struct draft *d, const struct node *n, struct api_backup_p
 
 static void read_details(struct draft *d, const struct field *f, const struct node *object, struct api_backup_policy *p)
 {
-    static const char *const known[] = { "cron", "while", "dump", "keep", "time_limit", "rehearse", NULL };
+    static const char *const known[] = { "cron", "while", "dump", "keep", "time_limit", "rehearse", "exclude", NULL };
     report_unknown_fields(d, f, object, known);
 
     const struct node *mode = given_field(object, "while"), *cron = given_field(object, "cron");
@@ -125,6 +150,8 @@ static void read_details(struct draft *d, const struct field *f, const struct no
 
     const struct node *keep = given_field(object, "keep"), *limit = given_field(object, "time_limit");
     if (keep) read_keep(d, keep, p);
+    p->n_exclude = read_paths(d, &exclude_field, given_field(object, "exclude"), &p->exclude);
+    p->has_exclude = p->n_exclude > 0;
     if (limit && field_parse(d, &time_limit_field, &field_type_duration, limit, &secs))
         p->time_limit_secs = (int32_t)ceil(secs.number);
 }
@@ -164,7 +191,7 @@ static void write_policy(const struct api_backup_policy *p, struct buf *out)
     bool names_keep =
         p->keep_hours || p->keep_days != usual.keep_days || p->keep_weeks != usual.keep_weeks || p->keep_months;
     bool names_limit = p->time_limit_secs != usual.time_limit_secs;
-    if (!p->cron.p && !names_keep && !names_limit) {
+    if (!p->cron.p && !names_keep && !names_limit && !p->n_exclude) {
         buf_adds(out, "true");
         return;
     }
@@ -182,6 +209,7 @@ static void write_policy(const struct api_backup_policy *p, struct buf *out)
             if (counts[i]) json_add_int_field(out, periods[i], counts[i]);
         json_end_object(out);
     }
+    if (p->n_exclude) json_add_paths_field(out, "exclude", p->exclude, p->n_exclude);
     if (names_limit) {
         json_add_name(out, STR("time_limit"));
         field_type_duration.format(&time_limit_field, (struct scalar){ .number = p->time_limit_secs }, out);

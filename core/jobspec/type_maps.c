@@ -51,19 +51,24 @@ void write_map(const struct draft *d, const struct field *f, struct buf *out)
 const struct field_type field_type_map = { EXPECTED_MAP, .is_object = true, .from_json = read_map,
                                            .to_json = write_map };
 
-void read_sorted_map(struct draft *d, const struct field *f, const struct node *n)
+void read_sorted_entries(struct draft *d, const struct field *f, const struct node *n, entry_reader *read_entry)
 {
     struct str *names = ARENA_ARRAY(d->arena, struct str, node_count(n));
     struct str *values = ARENA_ARRAY(d->arena, struct str, node_count(n));
     uint32_t count = 0;
     for (const struct node **entry = entries_by_name(d, n); *entry; entry++) {
         names[count] = (*entry)->name;
-        values[count++] = read_word(d, f, *entry);
+        values[count++] = read_entry(d, f, *entry);
     }
     if (!count) return;
 
     struct slot_ref slot = field_locate(d, f, true);
     tfield_set_container(slot.field, slot.owner, count, names, values);
+}
+
+void read_sorted_map(struct draft *d, const struct field *f, const struct node *n)
+{
+    read_sorted_entries(d, f, n, read_word);
 }
 
 /* ---- data.mounts ---- */
@@ -80,6 +85,12 @@ static void read_metadata(struct draft *d, const struct field *f, const struct n
         draft_add_metadata(d, entry->name, read_map_value(d, f, entry));
 }
 
+bool metadata_is_part_of_field(const struct api_metadata *m)
+{
+    return metadata_is_preference(m) || metadata_is_secret(m) || metadata_is_per_agent(m) ||
+           metadata_is_route_detail(m) || metadata_is_directory_policy(m);
+}
+
 /* Leaves out the entries that other fields write. */
 static void write_metadata(const struct draft *d, const struct field *f, struct buf *out)
 {
@@ -89,9 +100,7 @@ static void write_metadata(const struct draft *d, const struct field *f, struct 
         const struct api_metadata *m = &d->task->metadata[i];
         const struct field *option = field_of_metadata(m->key);
         struct scalar unused;
-        if (metadata_is_preference(m) || metadata_is_secret(m) || metadata_is_per_agent(m) ||
-            metadata_is_route_detail(m) || (option && field_decode_metadata(option, m->value, &unused)))
-            continue;
+        if (metadata_is_part_of_field(m) || (option && field_decode_metadata(option, m->value, &unused))) continue;
         json_add_name(out, m->key);
         text_json_string(out, m->value, false);
     }

@@ -1,5 +1,6 @@
 /* The rules for mount points and for paths in the sandbox. */
 #include "core/launch/sandbox.h"
+#include "core/launch/shared_storage.h"
 
 #define SANDBOX_IN_IMAGE "/mnt/mesos/sandbox"
 
@@ -7,6 +8,21 @@ bool paths_overlap(struct str a, struct str b)
 {
     if (a.n > b.n) return paths_overlap(b, a);
     return a.n && memcmp(a.p, b.p, a.n) == 0 && (a.n == b.n || b.p[a.n] == '/');
+}
+
+bool path_lies_within(struct str path, struct str outer)
+{
+    return outer.n <= path.n && paths_overlap(outer, path);
+}
+
+struct str plan_mount_over(const struct launch_plan *plan, struct str path)
+{
+    if (path_lies_within(path, plan->data_mount)) return plan->data_mount;
+    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
+        if (path_lies_within(path, plan->data_mounts[i].path)) return plan->data_mounts[i].path;
+    for (uint32_t i = 0; i < storage_count(plan); i++)
+        if (path_lies_within(path, storage_mount_at(plan, i).path)) return storage_mount_at(plan, i).path;
+    return (struct str){ 0 };
 }
 
 /* For a path without a leading slash. With one spelling for each path, overlaps can be found by comparing. */

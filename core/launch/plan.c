@@ -215,6 +215,15 @@ static void plan_data_mounts(struct launch_plan *plan, const struct api_command_
         plan->data_mounts[i] = (struct launch_data_mount){ command->data_mounts_keys[i], command->data_mounts[i] };
 }
 
+static void plan_scratch(struct launch_plan *plan, struct arena *a)
+{
+    for (struct str rest = task_option(plan->task, OPTION_DATA_SCRATCH); rest.n;) {
+        plan->scratch = ARENA_EXTEND(a, plan->scratch, plan->n_scratch, 1);
+        plan->scratch[plan->n_scratch++] = arena_str(a, str_cut(&rest, ','));
+        if (plan->n_scratch > LIMIT_TASK_DATA_MOUNTS) return; /* such a task is invalid */
+    }
+}
+
 const struct launch_plan *launch_plan_make(const struct api_task_config *task, struct arena *a)
 {
     struct launch_plan *plan = ARENA_NEW(a, struct launch_plan);
@@ -240,6 +249,7 @@ const struct launch_plan *launch_plan_make(const struct api_task_config *task, s
         THRIFT_SET(&command, kill_grace_secs, DATABASE_GRACE_SECS);
 
     plan_data_mounts(plan, &command, a);
+    plan_scratch(plan, a);
     plan_processes(plan, &command, a);
     plan_secrets_and_files(plan, a);
     plan->names = launch_names_of(plan);

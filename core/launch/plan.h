@@ -100,6 +100,8 @@ struct launch_plan {
     struct str data_mount; /* of the whole volume; unset: none */
     struct launch_data_mount *data_mounts;
     uint32_t n_data_mounts;
+    struct str *scratch; /* data.scratch */
+    uint32_t n_scratch;
 };
 
 /* The flags that concern launches. Each admits something, or chooses a user or a path; none changes a plan. */

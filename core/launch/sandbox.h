@@ -61,6 +61,10 @@ const char *mount_point_problem(struct str path, enum mount_source source);
 const char *sandbox_path_problem(struct str path);
 /* Whether one path is the other, or a directory above it. */
 bool paths_overlap(struct str a, struct str b);
+/* Whether the path is `outer`, or lies below it. Nothing lies within an empty path. */
+bool path_lies_within(struct str path, struct str outer);
+/* The path of a mount of `data` or `storage` within which this one lies; unset: there is none. */
+struct str plan_mount_over(const struct launch_plan *plan, struct str path);
 /* The name in the sandbox of the copy of plan->files[index] that is mounted. */
 struct str sandbox_mount_source(uint32_t index, struct arena *a);
 /* Whether a new volume must be opened to VOLUME_GROUP_ID, and the container needs that group. */

@@ -14,5 +14,9 @@ void sched_set_group_features(struct sched *s, unsigned level);
 bool sched_group_is_mixed(const struct sched *s);
 /* Rejects the command in a mixed group. what: the method or the field that Aurora lacks, to begin a sentence. */
 bool command_group_ok(struct command *c, const char *what);
+/* Whether the previous release, or Java Aurora, could lead next. */
+bool sched_group_is_behind(const struct sched *s);
+/* Rejects the command then. what: the field that the previous release lacks, to begin a sentence. */
+bool command_group_is_current(struct command *c, const char *what);
 
 #endif

@@ -177,6 +177,7 @@ struct sched {
     struct store *store;
     struct rng rng;
     bool group_is_mixed;      /* see core/sched/group_support.h */
+    bool group_is_behind;     /* likewise */
     bool leading;             /* EV_LEADING has come */
     int64_t leading_ms;       /* when, on the monotonic clock */
     bool registered;          /* EV_REGISTERED has come at least once since */

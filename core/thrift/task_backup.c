@@ -34,3 +34,11 @@ struct api_backup_policy *backup_policy_decode(struct str stored, struct arena *
     }
     return kept ? p : NULL;
 }
+
+struct api_directory_policy *task_directory_policy(const struct api_task_config *task, struct str name, struct arena *a)
+{
+    struct str stored = task_option(task, arena_textf(a, OPTION_DIRECTORY_BACKUP "%.*s", STR_ARG(name)));
+    if (!stored.n) return NULL;
+    struct api_directory_policy *p = ARENA_NEW(a, struct api_directory_policy);
+    return json_read(stored.p, stored.n, &api_directory_policy_desc, p, a, JSON_STRICT, NULL) == 0 ? p : NULL;
+}

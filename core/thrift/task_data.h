@@ -8,6 +8,8 @@
 /* In TaskConfig.metadata: the size of the volume, and where it appears in an image. */
 #define OPTION_DATA_SIZE "aurora.data.size_mb"
 #define OPTION_DATA_MOUNT "aurora.data.mount"
+/* In TaskConfig.metadata: the paths of `data.scratch` in their order, with commas between them. */
+#define OPTION_DATA_SCRATCH "aurora.data.scratch"
 /* Where the volume appears in the sandbox. */
 #define DATA_DIRECTORY "data"
 /* In a volume: the VOLUMEs of the image that no mount covers (mesos/agent/scripts/image_volumes.sh). */

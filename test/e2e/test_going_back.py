@@ -64,6 +64,16 @@ class GoingBackTest(SecretsTest):
         self.restart(mesos_role="second")
         self.assert_warnings("java", *lost)
 
+    def test_the_check_names_the_fields_that_the_last_release_lacks(self):
+        self.start()
+        self.restart(allowed_container_types="MESOS,DOCKER")
+        wait_until(lambda: self.c.scheduler.replica()["features"], DEADLINE_S)
+        for name in "running", "stopped":
+            self.c.rpc("applyJob", job=f"www-data/prod/{name}", docker={"image": "a"},
+                       data={"size": 10, "scratch": "/tmp"})
+        self.aurora("job", "stop", f"{self.ROLE}/prod/stopped")
+        self.assert_warnings("0.11.0", 'running has the field "data.scratch"', 'stopped has the field "data.scratch"')
+
     def test_the_check_names_routes_and_a_release_in_progress(self):
         self.start()
         self.deploy("web", "sleep 999", "PENDING", cpus=999, ports=["http"], routes=["shop.test"])

@@ -19,7 +19,7 @@ TIER = "ci"
 APPLICATIONS, RELEASES, JOBS = 3, 6, 15
 WEB = {**past.application_key(0), "name": "web"}
 # They poll the leader's survey of the agents, and then read one list for each subject.
-MOST_ROUND_TRIPS = {"aurora_admin check": 9, "aurora_admin check --rollback-to 0.11.0": 7,
+MOST_ROUND_TRIPS = {"aurora_admin check": 9, "aurora_admin check --rollback-to 0.11.0": 9,
                     "aurora_admin check --rollback-to java =1": 12}
 
 

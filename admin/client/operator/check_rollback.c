@@ -6,6 +6,7 @@
 #include "admin/client/operator/check.h"
 #include "admin/client/update/updates.h"
 #include "core/base/group_features.h"
+#include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
@@ -174,11 +175,22 @@ static void find_ignored_fields(struct check *c, const char *job, const struct a
                       job);
 }
 
+static bool goes_to_java(void)
+{
+    return strcmp(chosen, "java") == 0;
+}
+
 static void find_in_config(struct check *c, const struct api_task_config *task)
 {
     if (!task || !task->job) return;
 
     const char *job = job_text(c->cluster->name, task->job);
+    if (!goes_to_java()) {
+        const char *field = jobspec_field_beyond_previous(task, &client.arena);
+        if (field) check_warning(c, "%s has the field \"%s\", which %s lacks. Remove it first.", job, field, chosen);
+        return;
+    }
+
     if (executor_runs_command(task->executor_config))
         check_warning(c, "%s would no longer start. A job without \"executor\" is not supported there.", job);
     else if (launch_plan_make(task, &client.arena)->secrets.n)
@@ -232,10 +244,10 @@ static void find_in_jobs(struct check *c)
         if (has_tasks && !is_uniform) find_in_instances(c, s->job->key);
 
         bool is_stopped = s->has_reason_code && s->reason_code == API_JOB_REASON_STOPPED;
-        if (is_stopped)
+        if (is_stopped && goes_to_java())
             check_warning(c, "The stopped job %s would be lost. Save it with 'aurora job export'.",
                           job_text(c->cluster->name, s->job->key));
-        else if (s->job->cron_schedule.n)
+        else if (is_stopped || s->job->cron_schedule.n)
             find_in_config(c, s->job->task_config);
     }
     job_reports_release(&reports);
@@ -365,10 +377,16 @@ static void find_losses_under_java(struct check *c)
     check_note(c, "Some job fields would be ignored; see docs/migrating.md.");
 }
 
+/* The previous release keeps all records, and lacks only some job fields. */
+static void find_losses_under_previous(struct check *c)
+{
+    find_in_jobs(c);
+    find_in_updates(c);
+}
+
 void check_rollback(struct check *c)
 {
-    /* The previous release keeps all that this one stores, so only Java Aurora loses anything. */
-    if (check_finds_leader(c) && strcmp(chosen, "java") == 0) find_losses_under_java(c);
+    if (check_finds_leader(c)) (goes_to_java() ? find_losses_under_java : find_losses_under_previous)(c);
 
     check_print_answer(c, textf("A rollback to %s would keep all jobs, secrets and data.", chosen),
                        textf("The cluster is not ready for a rollback to %s.", chosen));

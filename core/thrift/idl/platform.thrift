@@ -612,6 +612,16 @@ struct BackupPolicy {
   8: optional DumpMethod dump
   /** Whether dumps are loaded on trial. Unset: only those of a Docker job that mounts nothing of its host. */
   9: optional bool rehearse
+  /** Paths below the volume's top that its copies leave out. */
+  10: optional list<string> exclude
+}
+
+/** The field `backup` in an entry of `storage`. */
+struct DirectoryPolicy {
+  /** Unset: the directory is copied nightly, and after the backups of its environment. */
+  1: optional string cron
+  /** Paths below the directory's top that its copies leave out. */
+  2: optional list<string> exclude
 }
 
 enum OffsiteKind {

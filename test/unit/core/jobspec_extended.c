@@ -364,6 +364,36 @@ static void test_placeholders_and_other_percent_signs(void **state)
         assert_string_equal(placeholders_expand(str_c(cases[i][0]), &values, &arena).p, cases[i][1]);
 }
 
+static void test_the_fields_that_the_previous_release_lacks(void **state)
+{
+    (void)state;
+    static const char *const cases[][3] = {
+        { DOCKER "'data':{'size':1,'mount':'/a/b','scratch':['/c/','/a','/c']}", "data.scratch", "['/a','/c']" },
+        { RUN "'service':false,'data':{'size':1,'backup':{'exclude':'cache/'}}", "data.backup.exclude", "['cache']" },
+        { RUN "'storage':{'a':'a','b':{'mount':'b:ro','backup':{'cron':'@daily','exclude':['y','x']}}}",
+          "storage.b.backup", "['x','y']" },
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        assert_string_equal(jobspec_field_beyond_previous(task_of(cases[i][0]), &arena), cases[i][1]);
+        assert_int_equal(report.n_warnings, 0);
+        assert_int_equal(jobspec_best_format(spec.job), JOBSPEC_SHORT);
+        assert_contains(arena_str(&arena, jobspec_short_tree(spec.job, &arena)->source).p, cases[i][2]);
+    }
+
+    const struct api_task_config *plain = task_of(RUN "'storage':{'a':'a'}");
+    assert_true(jobspec_task_equivalent(plain, task_of(RUN "'storage':{'a':{'mount':'a'}}")));
+    assert_true(jobspec_changes_in_place(plain, task_of(RUN "'storage':{'a':{'mount':'a','backup':{'exclude':'x'}}}")));
+
+    assert_rejected(DOCKER "'data':{'size':1,'mount':'/a','scratch':'/a/b'}", "at or below the mount '/a'");
+    assert_rejected(DOCKER "'data':{'size':1,'scratch':'/a'},'storage':{'s':'/a:ro'}", "at or below the mount '/a'");
+    assert_rejected(DOCKER "'data':{'size':1,'scratch':'a'}", "must be an absolute path");
+    assert_rejected(DOCKER "'data':{'size':1,'scratch':'/a,/b'}", "must not contain");
+    assert_rejected(RUN "'data':{'size':1,'scratch':'/a'}", "requires 'docker'");
+    assert_rejected(RUN "'storage':{'a':{'backup':{}}}", "'storage.a.mount' is required");
+    assert_rejected(RUN "'storage':{'a':{'mount':'a','backup':{'exclude':'../b'}}}", "storage.a.backup.exclude");
+    assert_rejected(RUN "'service':false,'data':{'size':1,'backup':{'exclude':'*.tmp'}}", "without a pattern");
+}
+
 static int release_arena(void **state)
 {
     (void)state;
@@ -382,6 +412,7 @@ int main(void)
         cmocka_unit_test(test_each_limit_and_one_past_it),
         cmocka_unit_test(test_the_limit_of_mounts),
         cmocka_unit_test(test_the_fields_of_stock_images_exclude_java),
+        cmocka_unit_test(test_the_fields_that_the_previous_release_lacks),
         cmocka_unit_test(test_only_the_logins_of_a_docker_config_are_kept),
         cmocka_unit_test(test_placeholders_and_other_percent_signs),
     };
