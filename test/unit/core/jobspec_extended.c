@@ -1,5 +1,6 @@
 /* The fields that need 0.3: how they are stored, exported and checked. The cases use ' for ". */
 #include "core/jobspec/jobspec.h"
+#include "core/json/tree.h"
 #include "core/launch/placeholders.h"
 #include "core/launch/registry.h"
 #include "core/launch/task_group.h"
