@@ -144,7 +144,8 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 
 # Each script NAME.sh becomes the string SCRIPT_NAME. The formula of the disk's reserve becomes a macro.
 $(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*) $(call files_below,mesos/local/agent,*.sh) \
-    admin/client/task/enter_container.sh mesos/agent/scripts/image_volumes.sh mesos/agent/scripts/guarded_pull.sh
+    admin/client/task/enter_container.sh \
+    $(patsubst %,mesos/agent/scripts/%.sh,kept_directories fill rescue waiting_room image_volumes guarded_pull)
 	@mkdir -p $(@D)
 	@for script in $(filter %.sh,$^); do \
 	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; \

@@ -13,6 +13,7 @@
 #include "core/placement/fit/kept_ports.h"
 #include "core/placement/placement.h"
 #include "core/placement/volumes/directory_upkeep.h"
+#include "core/placement/volumes/file_searches.h"
 #include "core/placement/volumes/storage_checks.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
@@ -48,6 +49,7 @@ const struct sched_feature *const sched_features[] = {
     &host_check_feature,
     &storage_checks_feature,
     &directory_upkeep_feature,
+    &file_searches_feature,
     &task_timers_feature,
     &kills_feature,
     &members_feature,

@@ -1,5 +1,6 @@
 #include "mesos/container.h"
 
+#include "mesos/image_labels.h"
 #include "mesos/proto.h"
 
 #include "core/launch/registry.h"
@@ -208,6 +209,8 @@ void container_add_mounts(Mesos__ContainerInfo *m, const struct launch_plan *pla
         struct str source = arena_strf(a, DATA_DIRECTORY "/%.*s", STR_ARG(plan->data_mounts[i].name));
         m->volumes[m->n_volumes++] = data_volume(plan, source, plan->data_mounts[i].path, a);
     }
+    for (uint32_t i = 0; m->docker && i < plan->n_scratch; i++)
+        container_add_parameter(m, STR("mount"), arena_strf(a, SCRATCH_MOUNT "%.*s", STR_ARG(plan->scratch[i])), a);
     if (launch_needs_volume_group(plan)) container_add_parameter(m, STR("group-add"), STR(VOLUME_GROUP_ID), a);
 }
 

@@ -228,14 +228,13 @@ static void log_update(const struct status_update *u)
 static void on_status(struct driver *d, const void *message, struct arena *a)
 {
     const Mesos__Internal__StatusUpdateMessage *m = message;
-    (void)a;
     if (!str_eq(str_c(m->update->framework_id->value), d->framework_id)) {
         logline(LOG_WARN, "mesos-foreign-update", "framework=%s",
                 log_value(str_c(m->update->framework_id->value)).text);
         return;
     }
     struct status_update u;
-    status_convert(m, &u);
+    status_convert(m, &u, a);
     log_update(&u);
     uint64_t begin = uv_hrtime();
     struct sched_event ev = { .type = EV_STATUS };

@@ -11,5 +11,9 @@
 /* The label of a container with its image's NAME@DIGEST in each registry, separated by spaces. mesos-local and
  * mesos/agent/scripts/docker-wrapper.sh set it. */
 #define LABEL_DIGESTS "org.apache.aurora.digests"
+/* For mesos-local: the task's `data.scratch`, with commas between the paths. */
+#define LABEL_SCRATCH "org.apache.aurora.scratch"
+/* For Docker on a real agent, each of those paths is also the parameter `mount`, with this before it. */
+#define SCRATCH_MOUNT "type=volume,target="
 
 #endif

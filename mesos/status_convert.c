@@ -1,5 +1,6 @@
 #include "mesos/status_convert.h"
 
+#include "core/launch/transfer_task.h"
 #include "core/record/images.h"
 #include "mesos/image_labels.h"
 #include "mesos/proto.h"
@@ -11,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { MOST_INSPECTION_BYTES = 1 << 20, IMAGE_ID_DIGITS = 64 };
+enum { MOST_INSPECTION_BYTES = 1 << 20, MOST_VOLUME_BYTES = 4096, IMAGE_ID_DIGITS = 64 };
 
 static int64_t to_ms(double seconds)
 {
@@ -69,8 +70,19 @@ static const char *json_text(const cJSON *object, const char *name)
     return cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
 }
 
+static struct str read_volumes(const cJSON *volumes, struct arena *a)
+{
+    struct buf lines = { 0 };
+    const cJSON *v;
+    cJSON_ArrayForEach(v, volumes)
+    {
+        if (v->string && !strchr(v->string, '\n') && lines.len < MOST_VOLUME_BYTES) buf_addf(&lines, "%s\n", v->string);
+    }
+    return buf_take(&lines, a);
+}
+
 /* Mesos's Docker executor reports a running container with the output of `docker inspect`. */
-static void read_image(ProtobufCBinaryData data, struct status_update *ret)
+static void read_image(ProtobufCBinaryData data, struct status_update *ret, struct arena *a)
 {
     if (!data.len || data.len > MOST_INSPECTION_BYTES || data.data[0] != '[') return;
     cJSON *all = cJSON_ParseWithLength((const char *)data.data, data.len);
@@ -82,6 +94,8 @@ static void read_image(ProtobufCBinaryData data, struct status_update *ret)
     const char *digests = json_text(cJSON_GetObjectItemCaseSensitive(config, "Labels"), LABEL_DIGESTS);
     ret->knows_digests = image && digests;
     if (ret->knows_digests) read_digest(image, digests, ret->image_digest);
+    if (str_has_prefix(ret->task_id, PROBE_TASK_PREFIX))
+        ret->image_volumes = read_volumes(cJSON_GetObjectItemCaseSensitive(config, "Volumes"), a);
     cJSON_Delete(all);
 }
 
@@ -102,7 +116,7 @@ static void read_last_use(const Mesos__Labels *labels, struct status_update *ret
     }
 }
 
-void status_convert(const Mesos__Internal__StatusUpdateMessage *m, struct status_update *ret)
+void status_convert(const Mesos__Internal__StatusUpdateMessage *m, struct status_update *ret, struct arena *a)
 {
     const Mesos__Internal__StatusUpdate *u = m->update;
     const Mesos__TaskStatus *s = u->status;
@@ -120,7 +134,7 @@ void status_convert(const Mesos__Internal__StatusUpdateMessage *m, struct status
         .timestamp_ms = to_ms(s->has_timestamp ? s->timestamp : u->timestamp),
         .exceeded_volume = names_volume(s->limitation),
     };
-    if (s->has_data) read_image(s->data, ret);
+    if (s->has_data) read_image(s->data, ret, a);
     if (s->labels) read_last_use(s->labels, ret);
     if (ret->reason >= 0) ret->reason_name = proto_enum_name(&mesos__task_status__reason__descriptor, ret->reason);
     ret->has_uuid = u->has_uuid && u->uuid.len == sizeof(ret->uuid) && agent && from_agent(m);

@@ -86,10 +86,17 @@ static Mesos__Labels *labels_new(size_t n, struct arena *a)
     return m;
 }
 
+static struct str scratch_text(const struct launch_plan *plan, struct arena *a)
+{
+    struct buf text = { 0 };
+    for (uint32_t i = 0; i < plan->n_scratch; i++) buf_addf(&text, "%s%.*s", i ? "," : "", STR_ARG(plan->scratch[i]));
+    return buf_take(&text, a);
+}
+
 static void set_labels(struct builder *b, const struct launch_task *lt)
 {
     const struct api_task_config *c = b->config;
-    Mesos__Labels *m = labels_new(5 + c->n_metadata, b->a);
+    Mesos__Labels *m = labels_new(6 + c->n_metadata, b->a);
     m->labels[m->n_labels++] = label(STR("org.apache.aurora.tier"), lt->tier, b->a);
 
     /* The images of releases that fail before they come to a job must not displace those that the job has run. */
@@ -101,6 +108,7 @@ static void set_labels(struct builder *b, const struct launch_task *lt)
     if (lt->image.id.p) m->labels[m->n_labels++] = label(STR(LABEL_IMAGE_ID), lt->image.id, b->a);
     if (lt->pull == PULL_NEVER) m->labels[m->n_labels++] = label(STR(LABEL_NEVER_PULLS), STR("true"), b->a);
     if (lt->volume && task_has_routes(c)) m->labels[m->n_labels++] = label(STR(LABEL_HAS_ROUTES), STR("true"), b->a);
+    if (b->plan->n_scratch) m->labels[m->n_labels++] = label(STR(LABEL_SCRATCH), scratch_text(b->plan, b->a), b->a);
     for (uint32_t i = 0; i < c->n_metadata; i++) {
         struct str key = arena_strf(b->a, "org.apache.aurora.metadata.%.*s", STR_ARG(c->metadata[i].key));
         m->labels[m->n_labels++] = label(key, c->metadata[i].value, b->a);

@@ -22,6 +22,7 @@ static void add(struct statuses *s, struct status_update u)
     u.task_id = arena_str(&s->arena, u.task_id);
     u.agent_id = arena_str(&s->arena, u.agent_id);
     u.message = arena_str(&s->arena, u.message);
+    u.image_volumes = arena_str(&s->arena, u.image_volumes);
     u.reason_name = arena_str(&s->arena, u.reason_name);
     s->v[s->n++] = u;
 }

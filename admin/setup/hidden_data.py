@@ -1,6 +1,6 @@
 """Finds the containers that an older version has started with their files in Docker's anonymous volumes.
 
-mesos/agent/scripts/image_volumes.sh moves those files when the container ends. This only tells the operator, also
+mesos/agent/scripts/rescue.sh moves those files when the container ends. This only tells the operator, also
 in a dry run, when no program of this version runs yet."""
 import json
 import re
@@ -23,17 +23,15 @@ def hidden_paths(machine: Machine, container: dict[str, Any]) -> Iterator[str]:
     sources = {mount["Destination"]: mount["Source"] for mount in container["Mounts"]}
     volume = sources.get(f"{SANDBOX}/data") or f"{sources[SANDBOX]}/data"
     shared = [target for target, source in sources.items() if "/aurora-storage/" in source]
-    has_volume = machine.exists(volume)
+    has_volume = machine.exists(volume) and KEPT_LABEL not in (container["Config"]["Labels"] or {})
 
     for target, source in sources.items():
         if not re.search(r"/[0-9a-f]{64}/_data$", source):
             continue
 
-        # An older file is the image's. Below `storage`, such a VOLUME is reset at each start.
-        if any(target.startswith(f"{mount}/") for mount in shared):
-            is_kept = not has_files(machine, source, "!", "-newermt", container["Created"])
-        else:
-            is_kept = has_volume
+        is_kept = has_volume or any(target.startswith(f"{mount}/") for mount in shared)
+
+        # An older file is the image's.
         if is_kept and has_files(machine, source, "-newermt", container["Created"]):
             yield target
 
@@ -44,7 +42,7 @@ def warn(machines: Iterable[Machine]) -> None:
             container = json.loads(line)
             sandbox = next((mount["Source"] for mount in container["Mounts"] if mount["Destination"] == SANDBOX), "")
             task = re.search(r"/executors/([\w.-]+)/", sandbox)
-            if not task or KEPT_LABEL in (container["Config"]["Labels"] or {}):
+            if not task:
                 continue
             for path in hidden_paths(machine, container):
                 say(f"\nWarning: the task {task[1]} on {machine.name} has its files in {path} outside its volume, "

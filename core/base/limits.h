@@ -433,6 +433,9 @@
 #define LIMIT_LISTED_INSTANCES 1000
 /* Commands in progress that take several steps. Above it, further ones get ERROR_TRANSIENT. */
 #define LIMIT_LONG_COMMANDS 1000
+/* Calls that wait for the answer of an agent, and for how long each does. Then they get ERROR_TRANSIENT. */
+#define LIMIT_PARKED_CALLS 100
+#define LIMIT_PARKED_CALL_MS 20000
 /* Tasks that wait because of a mass failure. */
 #define LIMIT_WAITING_FAILURES 200000
 /* Status updates in one step, and effects that pipeline_durable() carries out at once. */

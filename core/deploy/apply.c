@@ -6,6 +6,7 @@
 #include "core/replace/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
+#include "core/jobs/image_volumes.h"
 #include "core/jobs/kept_paths.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/jobs/surge_preview.h"
@@ -356,7 +357,10 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
 
     if (!features_admit_deployment(c, DEPLOY_ADMIT, as_deployed(d))) return false;
     if (!audit_message_ok(c, d->request->message) || !deployment_may_begin(c, d->job->key)) return false;
-    return !is_file_of_one_job(d, c) || features_admit_file(d, c);
+    if (is_file_of_one_job(d, c) && !features_admit_file(d, c)) return false;
+
+    /* This comes last, since it waits for a pull. */
+    return is_known_version || image_volumes_admit(c, d->job->task_config);
 }
 
 /* During an update or a kill, instances that match the file now may be replaced in a moment. */
@@ -465,7 +469,9 @@ void deployment_apply(struct command *c, const struct api_deploy_request *reques
 
 void cmd_apply_job(struct command *c)
 {
-    deployment_apply(c, ((const struct api_apply_job_args *)c->args)->request, (struct change_terms){ 0 });
+    const struct api_deploy_request *request = ((const struct api_apply_job_args *)c->args)->request;
+    if (!kept_paths_are_known(c, request)) return;
+    deployment_apply(c, request, (struct change_terms){ 0 });
     if (c->response->response_code != API_RESPONSE_CODE_OK || c->deferred || c->is_dry) return;
 
     /* Other jobs show a missing secret as soon as their tasks wait for it. A cron job would only at its next run. */

@@ -2,6 +2,7 @@
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
 #include "core/replace/replace.h"
+#include "core/jobs/kept_paths.h"
 #include "core/jobs/surge_preview.h"
 #include "core/jobspec/jobspec.h"
 #include "core/placement/agents/agent_roster.h"
@@ -254,6 +255,7 @@ void cmd_plan_job(struct command *c)
     struct deployment d;
     const struct api_plan_job_args *args = c->args;
     if (!long_command_room(c) || !claims_ok(c, args->taken) || !accept_quota_claim(c, args->quota_taken)) return;
+    if (!kept_paths_are_known(c, args->request)) return;
     if (!deployment_init(&d, c, args->request, (struct change_terms){ 0 })) return;
 
     struct api_plan_job_result *plan = ARENA_NEW(c->a, struct api_plan_job_result);

@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/order.h"
+#include "core/jobs/image_volumes.h"
 #include "core/jobs/kept_paths.h"
 #include "core/jobs/volume_commands.h"
 #include "core/placement/offers/resources.h"
@@ -69,7 +70,7 @@ static bool features_accept(struct command *c, const struct api_task_config *tas
     if (deploys_without_options(c) && !kept_paths_admit(c, task, PATHS_STRICT)) return false;
     for (const struct sched_feature *const *f = c->s->features; *f; f++)
         if ((*f)->accepts_config && !(*f)->accepts_config(c, task)) return false;
-    return true;
+    return !deploys_without_options(c) || image_volumes_admit(c, task);
 }
 
 /* A caller must not name an image past -trusted_images. A deployment adds the job's marks afterwards. */

@@ -2,6 +2,8 @@
 
 #include "core/jobspec/jobspec.h"
 #include "core/launch/sandbox.h"
+#include "core/placement/volumes/file_searches.h"
+#include "core/sched/parked_calls.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
 #include "core/volumes/layout.h"
@@ -22,6 +24,20 @@ static struct layout layout_to_keep(const struct api_persistent_volume *v, const
     return former_layout_of_volume(v);
 }
 
+/* Whether an entry of the stored layout is one of a new config too. */
+static bool stays_mounted(struct sched *s, const struct api_persistent_volume *v, const struct launch_plan *plan,
+                          struct layout stored, uint32_t i)
+{
+    struct layout wanted = layout_of_plan(plan, &s->step.scratch);
+    if (strs_contain(wanted.paths, wanted.n, stored.paths[i])) return true;
+
+    for (uint32_t k = 0; k < plan->n_scratch; k++)
+        if (path_lies_within(plan->scratch[k], stored.paths[i])) return false;
+
+    /* A path without files need not be named. It stays mounted, since the job may have written after the report. */
+    return volume_lacks_files(s, v, stored.sources[i]);
+}
+
 /* The layout that the volume gets if this config is deployed. */
 static struct layout layout_after(struct sched *s, const struct api_persistent_volume *v,
                                   const struct launch_plan *plan, enum path_terms terms)
@@ -32,17 +48,15 @@ static struct layout layout_after(struct sched *s, const struct api_persistent_v
     /* A method without a commit leaves the former layout in force. */
     if (terms == PATHS_STRICT && layout_includes(former_layout_of_volume(v), wanted)) return wanted;
 
-    struct api_persistent_volume settled = *v;
-    volume_draft_layout(&settled, layout_to_keep(v, plan));
-    settled.n_former_layout = 0;
-    struct layout all = volume_layout_for(&settled, plan, a);
-    if (terms == PATHS_REVERT) return all;
+    struct layout stored = layout_to_keep(v, plan), staying = layout_new(stored.n, a);
+    for (uint32_t i = 0; i < stored.n; i++)
+        if (terms == PATHS_REVERT || stays_mounted(s, v, plan, stored, i))
+            layout_add(&staying, stored.paths[i], stored.sources[i]);
 
-    /* A path without files need not be named. It stays mounted, since the job may have written after the report. */
-    struct layout kept = layout_new(all.n, a);
-    for (uint32_t i = 0; i < all.n; i++)
-        if (i < wanted.n || volume_lacks_files(s, v, all.sources[i])) layout_add(&kept, all.paths[i], all.sources[i]);
-    return kept;
+    struct api_persistent_volume settled = *v;
+    volume_draft_layout(&settled, staying);
+    settled.n_former_layout = 0;
+    return volume_layout_for(&settled, plan, a);
 }
 
 /* Leaves out the mistyped paths: each shows no file, and its directory is still in sight after the correction. */
@@ -130,6 +144,8 @@ struct api_task_config *kept_paths_add_later(const struct store *store, struct a
 
 /* ---------------- the check ---------------- */
 
+enum { MOST_SEARCHED = 8 };
+
 /* The paths whose files a config would hide. The refusal names them all, since --start-empty gives them all up. */
 struct losses {
     struct command *c;
@@ -137,7 +153,19 @@ struct losses {
     struct str *seen; /* what has been said; the volumes of a job mostly lose the same paths */
     uint32_t n_seen;
     struct buf refused;
+    struct searched_place doubtful[MOST_SEARCHED]; /* the refused ones that may have no file */
+    uint32_t n_doubtful;
 };
+
+/* An empty directory refuses nothing. */
+static bool is_empty(struct losses *l, struct searched_place place, enum path_terms terms)
+{
+    /* The launch would refuse such a config, since no commit gives the path up. */
+    if (terms == PATHS_STRICT) return false;
+
+    if (l->n_doubtful < MOST_SEARCHED) l->doubtful[l->n_doubtful++] = place;
+    return file_search_found_none(l->c->s, place);
+}
 
 /* Warns of an accepted loss, and adds any other to the refusal. */
 static void note_loss(struct losses *l, struct str path, const char *owner, bool is_accepted)
@@ -157,6 +185,31 @@ static void note_loss(struct losses *l, struct str path, const char *owner, bool
         buf_addf(&l->refused, "%s%s", l->refused.len ? ", and " : "", text.p);
 }
 
+/* Whether the config shows other files than the volume's at a VOLUME that has had no name, or within it. */
+static bool replaces_unnamed(const struct launch_plan *plan, struct str path, struct arena *a)
+{
+    struct str shown = layout_shown_at(layout_of_plan(plan, a), path, a);
+    if (shown.n) return !str_has_prefix(shown, "/");
+
+    for (uint32_t i = 0; i < plan->n_scratch; i++)
+        if (paths_overlap(plan->scratch[i], path)) return true;
+    return false;
+}
+
+/* No layout has such a VOLUME, so the agent's report tells of its files. */
+static void find_unnamed_losses(struct losses *l, const struct api_persistent_volume *v, const struct launch_plan *plan,
+                                enum path_terms terms)
+{
+    struct command *c = l->c;
+    const struct api_task_config *last = volumes_last_config(c->s->store, l->job);
+    for (struct str rest = volume_unnamed_paths(c->s, v); rest.n;) {
+        struct str path = str_cut(&rest, ',');
+        if (!replaces_unnamed(plan, path, c->a)) continue;
+        if (!last || !replaces_unnamed(launch_plan_make(last, c->a), path, c->a))
+            note_loss(l, path, "its volume", terms == PATHS_START_EMPTY);
+    }
+}
+
 static void find_volume_losses(struct losses *l, const struct launch_plan *plan, enum path_terms terms)
 {
     struct command *c = l->c;
@@ -169,8 +222,13 @@ static void find_volume_losses(struct losses *l, const struct launch_plan *plan,
 
         bool is_accepted = terms == PATHS_START_EMPTY || (terms == PATHS_REVERT && layout_includes(before, after));
         struct str path;
-        for (uint32_t at = 0; (path = layout_next_dropped_path(before, after, &at, c->a)).p;)
-            note_loss(l, path, "its volume", is_accepted);
+        for (uint32_t at = 0; (path = layout_next_dropped_path(before, after, &at, c->a)).p;) {
+            /* Without `data`, the job also loses what it has written beside its mounts. */
+            struct str directory = plan->has_data ? layout_shown_at(before, path, c->a) : STR("/");
+            if (!is_empty(l, (struct searched_place){ .volume = v, .directory = directory }, terms))
+                note_loss(l, path, "its volume", is_accepted);
+        }
+        if (terms != PATHS_REVERT) find_unnamed_losses(l, v, plan, terms);
     }
 }
 
@@ -179,6 +237,7 @@ static void find_directory_losses(struct losses *l, const struct launch_plan *pl
     struct command *c = l->c;
     for (const struct api_shared_directory *d = NULL; (d = directory_next_of_job(c->s->store, l->job, d));) {
         if (!directory_has_files(d) || keeps_directory(c->s, d, plan)) continue;
+        if (is_empty(l, (struct searched_place){ .shared = d->key }, terms)) continue;
 
         bool is_only_absent = !storage_is_mounted(plan, d->key) && !hides_directory(c->s, d, plan);
         bool is_accepted = terms == PATHS_START_EMPTY || (terms == PATHS_REVERT && is_only_absent);
@@ -241,6 +300,35 @@ bool kept_paths_admit(struct command *c, const struct api_task_config *task, enu
                   "Job %s would start without its files %s. Keep each such mount, or confirm with 'aurora job run "
                   "--start-empty', which deletes nothing.",
                   job_key_text(task->job, c->a).p, buf_take(&l.refused, c->a).p);
+}
+
+struct str kept_paths_awaited(struct sched *s, const struct api_deploy_request *request, int64_t since_ms)
+{
+    const struct api_job_configuration *job = request ? request->description : NULL;
+    if (!job || !job->task_config || !job_key_valid(job->key) || request->start_empty) return (struct str){ 0 };
+    if (!s->leading || !has_kept_paths(s->store, job->key)) return (struct str){ 0 };
+
+    struct api_task_config task = *job->task_config;
+    task.job = job->key;
+    struct command dry = command_of_feature(s, "planJob", (struct str){ 0 });
+    const struct launch_plan *plan = launch_plan_make(&task, dry.a);
+    struct losses l = { .c = &dry, .job = job->key };
+    find_volume_losses(&l, plan, PATHS_NEW_CONFIG);
+    find_directory_losses(&l, plan, PATHS_NEW_CONFIG);
+
+    bool is_awaited = false;
+    for (uint32_t i = 0; i < l.n_doubtful; i++)
+        is_awaited |= file_search_ask(s, l.doubtful[i], since_ms) == FILES_AWAITED;
+    buf_release(&l.refused);
+    if (!is_awaited) return (struct str){ 0 };
+    return arena_strf(dry.a, "An agent is looking for files at the paths that %s would lose",
+                      job_key_text(job->key, dry.a).p);
+}
+
+bool kept_paths_are_known(struct command *c, const struct api_deploy_request *request)
+{
+    struct str why = kept_paths_awaited(c->s, request, c->arrived_ms);
+    return !why.p || command_await(c, why);
 }
 
 void kept_paths_commit(struct sched *s, const struct api_task_config *task, enum path_terms terms)

@@ -12,6 +12,14 @@ enum path_terms {
     PATHS_START_EMPTY, /* what PATHS_NEW_CONFIG refuses only gets a warning */
 };
 
+/* An empty directory refuses nothing, and only its agent can tell. So one of these two precedes the check of a file. The
+ * request need not be valid. This one returns what is still awaited, without a period; unset: nothing. */
+struct str kept_paths_awaited(struct sched *s, const struct api_deploy_request *request, int64_t since_ms);
+/* False if the call must wait: core/sched/parked_calls.h. */
+bool kept_paths_are_known(struct command *c, const struct api_deploy_request *request);
+/* How old an answer may be for a caller that has no time of arrival. The searches of one job all end within it. */
+enum { KEPT_PATHS_LATELY_MS = 12000 };
+
 /* The task must be valid. False if the command has failed. */
 bool kept_paths_admit(struct command *c, const struct api_task_config *task, enum path_terms terms);
 /* The same for a job of an application's file, which the job `left` has left. A file does not tell of a renaming. */

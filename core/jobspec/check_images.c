@@ -113,7 +113,7 @@ bool check_data_mounts(const struct checked_task *t)
 
 static bool check_scratch_path(const struct launch_plan *plan, struct str path, struct jobspec_report *r)
 {
-    const char *problem = mount_point_problem(path, MOUNT_OF_SANDBOX);
+    const char *problem = docker_mount_problem(path);
     if (problem) return report_error(r, NULL, "a path of \"data.scratch\" %s (got %s)", problem, report_quote(r, path));
 
     /* What lies at or below a mount is a part of that mount. */

@@ -48,9 +48,7 @@ static const char *path_problem(const struct launch_plan *plan, struct str path)
                "\"image\"";
     }
 
-    if (path.n > LIMIT_TASK_FILE_PATH_BYTES) return "is too long";
-    if (memchr(path.p, '"', path.n)) return "must not contain '\"'";
-    return mount_point_problem(path, MOUNT_OF_SANDBOX);
+    return docker_mount_problem(path);
 }
 
 static bool check_entry(const struct checked_task *t, uint32_t index)

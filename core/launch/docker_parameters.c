@@ -181,3 +181,18 @@ const char *docker_parameters_flag_problem(struct str list)
     }
     return NULL;
 }
+
+struct str docker_parameter_target(struct str name, struct str value)
+{
+    if (str_eq(name, STR("tmpfs"))) return str_cut(&value, ':');
+    if (str_eq(name, STR("volume"))) {
+        struct str first = str_cut(&value, ':');
+        return value.n ? str_cut(&value, ':') : first;
+    }
+
+    while (str_eq(name, STR("mount")) && value.n) {
+        struct str target = str_cut(&value, ',');
+        if (str_is_one_of(str_cut(&target, '='), "target dst destination")) return target;
+    }
+    return STR("");
+}

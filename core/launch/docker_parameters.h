@@ -15,6 +15,8 @@ bool docker_parameter_is_harmless(struct str name, struct str value);
 bool docker_parameter_is_allowed(struct str list, struct str name, struct str value);
 /* Completes "must be ..." if the list allows the harmless values of this parameter. Otherwise NULL. */
 const char *docker_parameter_rule(struct str list, struct str name);
+/* The path at which the parameter mounts something; empty if it does not. */
+struct str docker_parameter_target(struct str name, struct str value);
 /* The rule that the list breaks, or NULL. */
 const char *docker_parameters_flag_problem(struct str list);
 

@@ -1,6 +1,9 @@
 /* The rules for mount points and for paths in the sandbox. */
+#include "core/base/limits.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/shared_storage.h"
+#include "core/launch/task_secrets.h"
+#include "core/thrift/task_data.h"
 
 #define SANDBOX_IN_IMAGE "/mnt/mesos/sandbox"
 
@@ -22,6 +25,13 @@ struct str plan_mount_over(const struct launch_plan *plan, struct str path)
         if (path_lies_within(path, plan->data_mounts[i].path)) return plan->data_mounts[i].path;
     for (uint32_t i = 0; i < storage_count(plan); i++)
         if (path_lies_within(path, storage_mount_at(plan, i).path)) return storage_mount_at(plan, i).path;
+    return (struct str){ 0 };
+}
+
+struct str plan_scratch_over(const struct launch_plan *plan, struct str path)
+{
+    for (uint32_t i = 0; i < plan->n_scratch; i++)
+        if (path_lies_within(path, plan->scratch[i])) return plan->scratch[i];
     return (struct str){ 0 };
 }
 
@@ -69,6 +79,19 @@ const char *mount_point_problem(struct str path, enum mount_source source)
     if (collides_with_sandbox(path, source)) return "must be outside the sandbox, " SANDBOX_IN_IMAGE;
     if (paths_overlap(path, STR("/proc")) || paths_overlap(path, STR("/sys"))) return "must be outside /proc and /sys";
     return spelling_problem((struct str){ path.p + 1, path.n - 1 });
+}
+
+const char *docker_mount_problem(struct str path)
+{
+    if (path.n > LIMIT_TASK_FILE_PATH_BYTES) return "is too long";
+    if (path.n && memchr(path.p, '"', path.n)) return "must not contain '\"'";
+    return mount_point_problem(path, MOUNT_OF_SANDBOX);
+}
+
+bool data_directory_name_is_valid(struct str name)
+{
+    uint32_t n = str_has_prefix(name, HIDDEN_MOUNT_PREFIX) ? STR(HIDDEN_MOUNT_PREFIX).n : 0;
+    return secret_name_valid((struct str){ name.p + n, name.n - n });
 }
 
 struct launch_volumes launch_volumes(const struct launch_plan *plan)

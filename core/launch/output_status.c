@@ -60,25 +60,22 @@ void volume_line_write(struct buf *out, struct volume_line volume)
 {
     /* Each further fact gets a line of its own, since a reader skips the lines that it does not know. */
     if (volume.keeps_image_files) buf_addf(out, "%.*s image-files\n", STR_ARG(volume.id));
+    if (volume.unnamed.n) buf_addf(out, "%.*s unnamed %.*s\n", STR_ARG(volume.id), STR_ARG(volume.unnamed));
     if (volume.empty.n) buf_addf(out, "%.*s empty %.*s\n", STR_ARG(volume.id), STR_ARG(volume.empty));
     buf_addf(out, "%.*s %19lld bytes\n", STR_ARG(volume.id), (long long)volume.used_bytes);
 }
 
 bool volume_line_next(struct str *lines, struct volume_line *ret)
 {
-    struct str empty_id = { 0 }, empty = { 0 }, image_files_id = { 0 };
+    *ret = (struct volume_line){ 0 };
     while (lines->n) {
-        struct str line = str_cut(lines, '\n');
-        ret->id = str_cut(&line, ' ');
-        if (str_eq(line, STR("image-files"))) image_files_id = ret->id;
-        if (str_has_prefix(line, "empty ")) {
-            (void)str_cut(&line, ' ');
-            empty_id = ret->id;
-            empty = line;
-            continue;
-        }
-        ret->empty = empty_id.p && str_eq(empty_id, ret->id) ? empty : STR("");
-        ret->keeps_image_files = image_files_id.p && str_eq(image_files_id, ret->id);
+        struct str line = str_cut(lines, '\n'), id = str_cut(&line, ' ');
+        if (!str_eq(id, ret->id)) *ret = (struct volume_line){ .id = id, .empty = STR(""), .unnamed = STR("") };
+
+        struct str value = line, fact = str_cut(&value, ' ');
+        if (str_eq(fact, STR("image-files"))) ret->keeps_image_files = true;
+        if (str_eq(fact, STR("empty"))) ret->empty = value;
+        if (str_eq(fact, STR("unnamed"))) ret->unnamed = printable_notice(value);
 
         /* The unit shows that the number is complete. */
         if (line.n && next_number(&line, INT64_MAX, &ret->used_bytes) && str_eq(line, STR("bytes"))) return true;

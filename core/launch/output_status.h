@@ -16,7 +16,7 @@ enum {
     OUTPUT_STATUS_INTERVAL_SECS = 5,
     OUTPUT_STATUS_MAX_AGE_SECS = 30,
     OUTPUT_NOTICE_BYTES = 500,
-    OUTPUT_EMPTY_BYTES = 200,  /* of volume_line.empty */
+    OUTPUT_EMPTY_BYTES = 200,  /* of volume_line.empty, and of .unnamed */
     OUTPUT_MAX_VOLUMES = 1000, /* an agent serves 64 KB at a time */
 };
 
@@ -46,6 +46,8 @@ struct volume_line {
     int64_t used_bytes;
     /* Its directories without a file, as in "/ /a /b ". The image's VOLUMEs that no mount covers do not count. */
     struct str empty;
+    /* The paths of an image at which IMAGE_VOLUMES_DIRECTORY has files, with a comma after each. */
+    struct str unnamed;
     bool keeps_image_files; /* IMAGE_FILES_DIRECTORY has a list */
 };
 void volume_line_write(struct buf *out, struct volume_line volume);

@@ -57,6 +57,10 @@ struct launch_volumes launch_volumes(const struct launch_plan *plan);
 
 /* The rule that a mount point breaks, as in "must be an absolute path", or NULL. */
 const char *mount_point_problem(struct str path, enum mount_source source);
+/* The same for `storage` and `data.scratch`, whose paths become parts of Docker's option --mount. */
+const char *docker_mount_problem(struct str path);
+/* Whether a mount could have this directory of a volume. */
+bool data_directory_name_is_valid(struct str name);
 /* The same for a path that is relative to the sandbox. */
 const char *sandbox_path_problem(struct str path);
 /* Whether one path is the other, or a directory above it. */
@@ -65,6 +69,8 @@ bool paths_overlap(struct str a, struct str b);
 bool path_lies_within(struct str path, struct str outer);
 /* The path of a mount of `data` or `storage` within which this one lies; unset: there is none. */
 struct str plan_mount_over(const struct launch_plan *plan, struct str path);
+/* The same for a path of `data.scratch`. */
+struct str plan_scratch_over(const struct launch_plan *plan, struct str path);
 /* The name in the sandbox of the copy of plan->files[index] that is mounted. */
 struct str sandbox_mount_source(uint32_t index, struct arena *a);
 /* Whether a new volume must be opened to VOLUME_GROUP_ID, and the container needs that group. */

@@ -143,3 +143,21 @@ struct str script_of_directory_change(struct storage_site site, const struct dir
     int seconds = removes_files ? STORAGE_DISCARD_SECONDS : STORAGE_SCRIPT_SECONDS;
     return script_in_scope(site, c->key, seconds, SCRIPT_CHANGE_DIRECTORY, words, sizeof(words) / sizeof(*words), a);
 }
+
+struct str script_of_search_in_storage(struct storage_site site, const struct api_job_key *key, struct arena *a)
+{
+    assert(storage_key_valid(key));
+    const char *body = SCRIPT_FIND_FILES "aurora_find_files \"$directory/$root/.aurora-filled\" \"./$1\" ''\n";
+    return script_in_scope(site, key, STORAGE_SCRIPT_SECONDS, body, &key->name, 1, a);
+}
+
+struct str script_of_search_in_volume(struct str id, struct str directory, struct arena *a)
+{
+    assert(str_has_prefix(directory, "/") && directory.p[directory.n - 1] == '/');
+    struct buf script = { 0 };
+    buf_addf(&script, "exec timeout -s KILL %d sh -c", STORAGE_SCRIPT_SECONDS);
+    add_shell_word(&script, " ", STR(SCRIPT_FIND_FILES "aurora_find_in_volume \"$@\"\n"));
+    add_shell_word(&script, " sh ", id);
+    add_shell_word(&script, " ", (struct str){ directory.p + 1, directory.n - 1 });
+    return buf_take(&script, a);
+}

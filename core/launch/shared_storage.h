@@ -80,5 +80,9 @@ enum { STORAGE_SCRIPT_SECONDS = 20, STORAGE_DISCARD_SECONDS = 300 };
 struct str script_of_storage_check(struct storage_site site, const struct launch_plan *plan, const bool *must_exist,
                                    struct arena *a);
 struct str script_of_directory_change(struct storage_site site, const struct directory_change *c, struct arena *a);
+/* These end with OUTCOME_NO_FILES if nothing but an image's filling has written a file. `directory` is one of a layout,
+ * with a slash at its end. */
+struct str script_of_search_in_storage(struct storage_site site, const struct api_job_key *key, struct arena *a);
+struct str script_of_search_in_volume(struct str id, struct str directory, struct arena *a);
 
 #endif

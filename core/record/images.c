@@ -30,6 +30,17 @@ struct str image_repository(struct str name)
     return name;
 }
 
+struct str image_of_process(const struct api_task_config *task, uint32_t process, struct arena *a)
+{
+    struct str name = image_name(task);
+    if (!process && (!name.p || task->container->docker)) return name;
+    if (!process) return arena_strf(a, "%.*s:%.*s", STR_ARG(name), STR_ARG(task->container->mesos->image->docker->tag));
+
+    name = launch_command(launch_plan_make(task, a))->sidecars[process - 1].image;
+    if (name.p && str_eq(image_repository(name), name)) return arena_strf(a, "%.*s:latest", STR_ARG(name));
+    return name;
+}
+
 bool image_name_is_exact(struct str name)
 {
     return str_has_prefix(name, "sha256:") || (name.n && memchr(name.p, '@', name.n));

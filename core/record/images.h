@@ -16,6 +16,8 @@
 struct str image_name(const struct api_task_config *task);
 /* The name without its tag and its digest. */
 struct str image_repository(struct str name);
+/* The image of one process, with its tag; unset: it has none. */
+struct str image_of_process(const struct api_task_config *task, uint32_t process, struct arena *a);
 /* Whether the name is an id or has a digest, so that it needs no resolving. */
 bool image_name_is_exact(struct str name);
 

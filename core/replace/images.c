@@ -26,18 +26,6 @@ static bool may_have_images(const struct config *config)
     return has_image || plan->has_image;
 }
 
-/* The image of one process, with its tag; unset: it has none. */
-static struct str image_of_process(const struct api_task_config *task, uint32_t process, struct arena *a)
-{
-    struct str name = image_name(task);
-    if (!process && (!name.p || task->container->docker)) return name;
-    if (!process) return arena_strf(a, "%.*s:%.*s", STR_ARG(name), STR_ARG(task->container->mesos->image->docker->tag));
-
-    name = launch_command(launch_plan_make(task, a))->sidecars[process - 1].image;
-    if (name.p && str_eq(image_repository(name), name)) return arena_strf(a, "%.*s:latest", STR_ARG(name));
-    return name;
-}
-
 static bool runs_image(struct sched *s, const struct task *t, const struct pull_request *request, uint32_t process)
 {
     if (t->status != API_SCHEDULE_STATUS_RUNNING) return false;

@@ -9,6 +9,7 @@
 #include "core/placement/probe_tasks.h"
 #include "core/placement/queue/secrets.h"
 #include "core/placement/volumes/transfer_tasks.h"
+#include "core/sched/parked_calls.h"
 #include "core/store/new_tasks.h"
 #include "core/store/operation_records.h"
 #include "core/tasks/downloads.h"
@@ -206,6 +207,7 @@ static void on_probe_status(struct sched *s, struct pull *p, const struct status
     if (u->state == MESOS_RUNNING || u->state == MESOS_FINISHED || has_had_container) {
         if (*u->image_id) p->result.image.id = arena_str(&p->op.arena, str_c(u->image_id));
         if (*u->image_digest) p->result.image.digest = arena_str(&p->op.arena, str_c(u->image_digest));
+        p->result.volumes = arena_str(&p->op.arena, u->image_volumes);
         p->result.is_local = u->knows_digests && !*u->image_digest;
         conclude(p, PULL_DONE, (struct str){ 0 });
         return;
@@ -249,6 +251,7 @@ static void on_end(struct sched *s, struct operation *op)
     secrets_cancel(s, &p->read);
     arena_release(&p->secrets_arena);
     gate_on_pull_end(s, op->record.pulls_for);
+    parked_calls_wake(s);
 
     /* Releases and transfers would notice only at their next tick. */
     for (struct operation *other = s->operations->active; other && p->sched; other = other->next)
@@ -340,6 +343,7 @@ struct pull_result pull_ask(struct sched *s, const struct pull_request *request)
         struct pull_result result = p->result;
         result.image.id = arena_str(&s->step.scratch, result.image.id);
         result.image.digest = arena_str(&s->step.scratch, result.image.digest);
+        result.volumes = arena_str(&s->step.scratch, result.volumes);
         result.failure = arena_str(&s->step.scratch, result.failure);
         return result;
     }

@@ -34,6 +34,7 @@ enum pull_state {
 struct pull_result {
     enum pull_state state;
     struct api_resolved_image image; /* with PULL_DONE. It has no id if the agent has not told that. */
+    struct str volumes;              /* with PULL_DONE: status_update.image_volumes */
     bool is_local;                   /* the image is known not to have come from the registry of its name */
     bool is_one_server;
     struct str failure; /* with PULL_FAILED */

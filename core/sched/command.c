@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/jobspec/jobspec.h"
 #include "core/sched/group_support.h"
+#include "core/sched/parked_calls.h"
 #include "core/sched/repeat.h"
 #include "core/thrift/job_key.h"
 #include "core/base/stats.h"
@@ -244,12 +245,13 @@ static void run_handler(struct command *c)
         c->method->run(c);
 }
 
-void command_run(struct sched *s, const struct sched_event *ev)
+void command_run(struct sched *s, const struct sched_event *ev, int64_t arrived_ms)
 {
     struct command c;
     assert(ev->command.method);
     command_resume(&c, s, ev->command.method, ev->command.cookie);
     c.ev = ev;
+    c.arrived_ms = arrived_ms;
     c.args = ev->command.args;
     c.user = ev->command.user;
     c.is_dry = ev->command.options.dry_run && c.method->writes;
@@ -271,5 +273,6 @@ void command_run(struct sched *s, const struct sched_event *ev)
         assert(s->step.update->n_ops == ops);
         assert(!c.deferred || c.method->checks_in_steps);
     }
+    if (c.awaits_agent && parked_calls_add(&c)) return;
     if (!c.deferred) command_answer(&c);
 }

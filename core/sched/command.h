@@ -26,6 +26,8 @@ struct command {
     struct arena *a;               /* memory that lives as long as the answer */
     struct api_response *response; /* with serverInfo and an empty list of details */
     bool deferred;                 /* answered by a later step: core/sched/long_command.h */
+    bool awaits_agent;             /* core/sched/parked_calls.h */
+    int64_t arrived_ms;            /* when the call first ran, on the monotonic clock; only with `ev` */
     struct call_id call;
     const struct api_job_key *revised; /* the job whose revision is in the answer; NULL: none */
     bool is_import;                    /* it checks a job only in order to fill a volume for it */

@@ -2,6 +2,7 @@
 
 #include "core/sched/group_support.h"
 #include "core/sched/long_command.h"
+#include "core/sched/parked_calls.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/sched/sched_impl.h"
@@ -72,6 +73,7 @@ void sched_free(struct sched *s)
     if (!s) return;
     assert(!s->step.update);
     long_commands_release(s);
+    parked_calls_release(s);
     cancel_timers(s);
     for (const struct sched_feature *const *m = s->features; *m; m++) {
         if ((*m)->release) (*m)->release(s);
@@ -176,6 +178,11 @@ static void on_disconnected(struct sched *s)
 static void on_timer(struct sched *s)
 {
     store_collect_garbage(s->store);
+    if (parked_calls_are_due(s)) {
+        parked_calls_run_one(s);
+        return;
+    }
+
     struct long_command *l = long_command_next(s);
     /* Commands and timers take turns, so that neither starves the other. */
     s->command_had_turn = l && !(s->command_had_turn && sched_timers_next(s) <= s->mono_ms);
@@ -232,7 +239,7 @@ static void handle(struct sched *s, const struct sched_event *ev)
         step_save_record(&s->step, ev->record);
         return;
     case EV_COMMAND:
-        command_run(s, ev);
+        command_run(s, ev, s->mono_ms);
         return;
     default: /* features handle the others */
         return;
@@ -262,7 +269,8 @@ void sched_step(struct sched *s, const struct sched_event *ev, struct sched_upda
 
 int64_t sched_timeout(const struct sched *s)
 {
-    return long_command_next(s) || store_has_garbage(s->store) ? s->mono_ms : sched_timers_next(s);
+    bool has_work = long_command_next(s) || store_has_garbage(s->store) || parked_calls_are_due(s);
+    return has_work ? s->mono_ms : sched_timers_next(s);
 }
 
 /* ---------------- read access ---------------- */

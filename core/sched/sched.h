@@ -107,6 +107,7 @@ struct status_update {
     char image_id[IMAGE_ID_SIZE];     /* of the task's Docker container; empty: the update does not tell it */
     char image_digest[IMAGE_ID_SIZE]; /* of that image in the registry of its name; empty: none, or unknown */
     bool knows_digests;               /* the agent has told them, so an image without one did not come from there */
+    struct str image_volumes;         /* only of a probe: the image's VOLUMEs, each with a newline after it */
     bool has_uuid;                    /* must be acknowledged */
     uint8_t uuid[16];
     enum task_health health;

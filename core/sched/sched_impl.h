@@ -187,6 +187,7 @@ struct sched {
     int64_t mono_ms, wall_ms; /* of the step in progress */
     struct step step;
     struct long_command *long_commands; /* those in progress: core/sched/long_command.h */
+    struct parked_call *parked_calls;   /* core/sched/parked_calls.h */
     size_t promised_bytes;              /* that jobs in the making will add to the store */
     struct long_command *preparing;     /* the one that the large transaction belongs to */
     bool command_had_turn;              /* in the last EV_TIMER */
@@ -208,6 +209,7 @@ struct sched {
     struct placement *placement;
     struct storage_checks *storage_checks;
     struct directory_upkeep *directory_upkeep;
+    struct file_searches *file_searches;
     struct sched_timer *secret_expiry; /* core/secrets/deleted.h */
     struct reconcile *reconcile;
     struct history *history;
@@ -285,6 +287,6 @@ bool feature_has_hooks(const struct sched_feature *f);
 void sched_counters_init(struct sched *s);
 
 /* command.c */
-void command_run(struct sched *s, const struct sched_event *ev);
+void command_run(struct sched *s, const struct sched_event *ev, int64_t arrived_ms);
 
 #endif

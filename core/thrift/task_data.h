@@ -12,9 +12,13 @@
 #define OPTION_DATA_SCRATCH "aurora.data.scratch"
 /* Where the volume appears in the sandbox. */
 #define DATA_DIRECTORY "data"
-/* In a volume: the VOLUMEs of the image that no mount covers (mesos/agent/scripts/image_volumes.sh). */
-#define IMAGE_VOLUMES_DIRECTORY ".aurora-rescued"
-/* In that: a list for each VOLUME in which an image has files. */
+/* In a volume: directories that a mount of the whole volume does not show (mesos/agent/scripts/image_volumes.sh). */
+#define HIDDEN_DIRECTORY_PREFIX ".aurora-"
+/* That of a path which the job has got beside such a mount. Its name in `data.mounts` follows. */
+#define HIDDEN_MOUNT_PREFIX HIDDEN_DIRECTORY_PREFIX "mount-"
+/* That with the VOLUMEs of the image which the job's file does not name. */
+#define IMAGE_VOLUMES_DIRECTORY HIDDEN_DIRECTORY_PREFIX "rescued"
+/* In that: release 0.11.0's list for each VOLUME in which an image has files. */
 #define IMAGE_FILES_DIRECTORY IMAGE_VOLUMES_DIRECTORY "/.image-files"
 
 /* In place of an instance's number: the job key is that of a shared directory (core/volumes/directories.h). */

@@ -4,7 +4,6 @@
 #include "core/launch/host_paths.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/shared_storage.h"
-#include "core/launch/task_secrets.h"
 #include "core/volumes/volumes_impl.h"
 
 /* ---------------- layouts ---------------- */
@@ -46,8 +45,7 @@ static bool is_of_volume(struct str source)
     return source.n && source.p[0] == '/';
 }
 
-/* What the layout shows at this path, as a source that ends with a slash. Empty: nothing that is kept. */
-static struct str shown_at(struct layout l, struct str path, struct arena *a)
+struct str layout_shown_at(struct layout l, struct str path, struct arena *a)
 {
     uint32_t inner = l.n;
     for (uint32_t i = 0; i < l.n; i++) {
@@ -80,8 +78,8 @@ struct str layout_next_dropped_path(struct layout before, struct layout after, u
     while (*at < before.n + after.n) {
         uint32_t i = (*at)++;
         struct str path = i < before.n ? before.paths[i] : after.paths[i - before.n];
-        struct str had = shown_at(before, path, a);
-        if (is_of_volume(had) && !str_eq(had, shown_at(after, path, a))) return path;
+        struct str had = layout_shown_at(before, path, a);
+        if (is_of_volume(had) && !str_eq(had, layout_shown_at(after, path, a))) return path;
     }
     return (struct str){ 0 };
 }
@@ -112,6 +110,28 @@ bool layout_has_source(struct layout l, struct str source)
     return strs_contain(l.sources, l.n, source);
 }
 
+static struct str unused_source(struct layout l, struct str wanted, struct arena *a)
+{
+    struct str source = wanted;
+    for (int n = 2; layout_has_source(l, source); n++) source = arena_strf(a, "%.*s-%d", STR_ARG(wanted), n);
+    return source;
+}
+
+/* A path shows only its own files. So a new directory gets a name that a mount of the whole volume does not show. */
+static struct layout hide_new_directories(struct layout l, struct layout stored, struct arena *a)
+{
+    bool has_top = false;
+    for (uint32_t i = 0; i < l.n; i++) has_top |= is_mount(l, i) && str_eq(l.sources[i], STR("/"));
+
+    for (uint32_t i = 0; has_top && i < l.n; i++) {
+        struct str name = { l.sources[i].p + 1, l.sources[i].n - 1 };
+        if (!is_mount(l, i) || !name.n || str_has_prefix(name, HIDDEN_MOUNT_PREFIX)) continue;
+        if (layout_has_source(stored, l.sources[i])) continue;
+        l.sources[i] = unused_source(l, arena_strf(a, "/" HIDDEN_MOUNT_PREFIX "%.*s", STR_ARG(name)), a);
+    }
+    return l;
+}
+
 struct layout layout_keeping(struct layout stored, struct layout wanted, struct arena *a)
 {
     struct layout l = layout_new(wanted.n, a);
@@ -119,14 +139,9 @@ struct layout layout_keeping(struct layout stored, struct layout wanted, struct 
         layout_add(&l, wanted.paths[i], is_mount(wanted, i) ? source_at(stored, wanted.paths[i]) : wanted.sources[i]);
 
     /* A new path gets the directory of its name, unless another path keeps that. */
-    for (uint32_t i = 0; i < l.n; i++) {
-        if (l.sources[i].p) continue;
-        struct str source = wanted.sources[i];
-        for (int n = 2; layout_has_source(l, source); n++)
-            source = arena_strf(a, "%.*s-%d", STR_ARG(wanted.sources[i]), n);
-        l.sources[i] = source;
-    }
-    return l;
+    for (uint32_t i = 0; i < l.n; i++)
+        if (!l.sources[i].p) l.sources[i] = unused_source(l, wanted.sources[i], a);
+    return hide_new_directories(l, stored, a);
 }
 
 static bool has_room_at(const struct launch_plan *plan, struct layout l, struct str path)
@@ -151,7 +166,7 @@ struct layout volume_layout_for(const struct api_persistent_volume *v, const str
     for (uint32_t i = 0; i < stored.n; i++)
         if (is_mount(stored, i) && !layout_has_source(l, stored.sources[i]) && has_room_at(plan, l, stored.paths[i]))
             layout_add(&l, stored.paths[i], stored.sources[i]);
-    return l;
+    return hide_new_directories(l, stored, a);
 }
 
 const struct launch_plan *volume_plan_for(const struct api_persistent_volume *v, const struct config *config,
@@ -172,6 +187,13 @@ const struct launch_plan *volume_plan_for(const struct api_persistent_volume *v,
         else
             plan->data_mount = arena_str(a, l.paths[i]);
     }
+
+    /* A revert leaves a later path mounted, also where the earlier config has `data.scratch`. */
+    const struct launch_plan *own = config_plan(config);
+    plan->scratch = ARENA_ARRAY(a, struct str, own->n_scratch);
+    plan->n_scratch = 0;
+    for (uint32_t i = 0; i < own->n_scratch; i++)
+        if (!plan_mount_over(plan, own->scratch[i]).p) plan->scratch[plan->n_scratch++] = arena_str(a, own->scratch[i]);
     return plan;
 }
 
@@ -193,7 +215,7 @@ struct layout layout_parse(struct str text, struct arena *a)
         struct str path = str_cut(&text, '\n'), source = str_cut(&path, ' ');
         if (!is_of_volume(source) || layout_has_source(l, source)) continue;
         struct str name = { source.p + 1, source.n - 1 };
-        if (!name.n || secret_name_valid(name)) layout_add(&l, arena_str(a, path), arena_str(a, source));
+        if (!name.n || data_directory_name_is_valid(name)) layout_add(&l, arena_str(a, path), arena_str(a, source));
     }
     return l;
 }

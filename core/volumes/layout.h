@@ -24,6 +24,8 @@ struct layout layout_of_volume(const struct api_persistent_volume *v);
 struct layout former_layout_of_volume(const struct api_persistent_volume *v);
 /* The paths of `wanted`, each with the directory of the volume that it has in `stored`, if it has one there. */
 struct layout layout_keeping(struct layout stored, struct layout wanted, struct arena *a);
+/* What the layout shows at this path, as a source that ends with a slash. Empty: nothing that is kept. */
+struct str layout_shown_at(struct layout l, struct str path, struct arena *a);
 /* Whether `whole` has each entry of `part`. */
 bool layout_includes(struct layout whole, struct layout part);
 /* A path at which `before` shows files of the volume, and `after` does not show the same. Unset: there is none. */

@@ -15,8 +15,9 @@ struct measured_volume {
     int64_t reported_ms;   /* on the monotonic clock */
     struct stat *used_bytes, *size_mb;
     bool keeps_image_files;
-    char empty[OUTPUT_EMPTY_BYTES + 1]; /* volume_line.empty */
-    char name[];                        /* ID/ROLE/ENVIRONMENT/NAME/INSTANCE */
+    char empty[OUTPUT_EMPTY_BYTES + 1];   /* volume_line.empty */
+    char unnamed[OUTPUT_EMPTY_BYTES + 1]; /* volume_line.unnamed */
+    char name[];                          /* ID/ROLE/ENVIRONMENT/NAME/INSTANCE */
 };
 
 static struct measured_volume *find_measured(const struct sched *s, struct str id)
@@ -40,6 +41,12 @@ bool volume_lacks_files(const struct sched *s, const struct api_persistent_volum
 {
     const struct measured_volume *m = find_measured(s, v->id);
     return m && (str_is_one_of(STR("/"), m->empty) || str_is_one_of(directory, m->empty));
+}
+
+struct str volume_unnamed_paths(const struct sched *s, const struct api_persistent_volume *v)
+{
+    const struct measured_volume *m = find_measured(s, v->id);
+    return m ? str_c(m->unnamed) : STR("");
 }
 
 bool volume_keeps_image_files(const struct sched *s, const struct api_persistent_volume *v)
@@ -83,6 +90,12 @@ static void expire_reports(struct sched *s, struct sched_timer *t)
     }
 }
 
+/* A list that is too long is left out, since its last entry would be cut. */
+static void keep_list(char kept[OUTPUT_EMPTY_BYTES + 1], struct str list)
+{
+    (void)snprintf(kept, OUTPUT_EMPTY_BYTES + 1, "%.*s", list.n <= OUTPUT_EMPTY_BYTES ? (int)list.n : 0, list.p);
+}
+
 static void note_use(struct sched *s, const struct api_persistent_volume *v, struct volume_line line)
 {
     int64_t before = volume_used_percent(s, v);
@@ -93,8 +106,8 @@ static void note_use(struct sched *s, const struct api_persistent_volume *v, str
         m = new_measured(s, v);
     map_add(&s->volumes->measured, &m->by_id, (struct str){ m->name, v->id.n });
     m->reported_ms = s->mono_ms;
-    (void)snprintf(m->empty, sizeof(m->empty), "%.*s", line.empty.n < sizeof(m->empty) ? (int)line.empty.n : 0,
-                   line.empty.p);
+    keep_list(m->empty, line.empty);
+    keep_list(m->unnamed, line.unnamed);
     m->keeps_image_files = line.keeps_image_files;
     stat_set(m->used_bytes, line.used_bytes);
 

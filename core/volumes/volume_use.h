@@ -17,6 +17,8 @@ int64_t volume_used_bytes(const struct sched *s, const struct api_persistent_vol
 int64_t volume_used_percent(const struct sched *s, const struct api_persistent_volume *v);
 /* Whether the last report says that this directory, "/" or "/NAME", has no file. It is some seconds old. */
 bool volume_lacks_files(const struct sched *s, const struct api_persistent_volume *v, struct str directory);
+/* volume_line.unnamed of the last report; empty without one. */
+struct str volume_unnamed_paths(const struct sched *s, const struct api_persistent_volume *v);
 /* Whether the last report says that it has a VOLUME in which an image has files. */
 bool volume_keeps_image_files(const struct sched *s, const struct api_persistent_volume *v);
 

@@ -176,7 +176,7 @@ class ImagesTest(ImagesCase):
                      "PGDATA": "/srv/db/pgdata", "POSTGRES_INITDB_ARGS": "--auth-local=scram-sha-256 -E UTF8"}
         first_start = "select pg_sleep(3); create table orders (n int); create role gone; create database gone;"
         job = self.database(5432, "pg_isready -t 0 -h 127.0.0.1", first_start, env=variables, stop_signal="SIGINT",
-                            data=backup("postgres", mounts={"db": "/srv/db"}))
+                            data=backup("postgres", mounts={"db": "/srv/db"}, scratch=["/var/lib/postgresql/data"]))
         self.aurora("job run @db", job)
         self.psql("""insert into orders select generate_series(1, 300000); drop role gone; drop database gone;
             create user reader password 'own'; grant select on orders to reader; create database "second one";

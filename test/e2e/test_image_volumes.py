@@ -34,6 +34,7 @@ VOLUMES = "/srv/db", "/srv/deep/er/", "/srv/modules", "/srv-beside"
 IDLE = "trap exit TERM; sleep 9999 & wait"
 # Each start adds a line to a file in each VOLUME.
 COUNTS = f"for d in {' '.join(VOLUMES)}; do echo start >>$d/log; done; : >/counted; {IDLE}"
+NAMED = {"size": 50, "mount": "/srv", "scratch": ["/srv-beside"]}
 
 
 def setUpModule():
@@ -45,16 +46,6 @@ def setUpModule():
     ENGINE.run("run", "--name=setup", "--network=none", BUSYBOX, "sh", "-c", setup)
     ENGINE.run("commit", f"--change=VOLUME {json.dumps(VOLUMES)}", "setup", IMAGE)
     ENGINE.run("rm", "setup")
-
-
-def add_edition(name: str, files: dict[str, str]) -> str:
-    """An image with those files in each of two VOLUMEs."""
-    writes = "".join(f"mkdir -p $(dirname {path}); echo {text} >{path}; " for path, text in files.items())
-    setup = f"for d in /srv/modules /beside; do mkdir -p $d; cd $d; {writes} done; chown -R 1234:1234 /srv/* /beside"
-    ENGINE.run("run", "--name=setup", "--network=none", BUSYBOX, "sh", "-c", setup)
-    ENGINE.run("commit", '--change=VOLUME ["/srv/modules", "/beside"]', "setup", f"localhost/edition:{name}")
-    ENGINE.run("rm", "setup")
-    return f"localhost/edition:{name}"
 
 
 def newest_container():
@@ -76,7 +67,7 @@ def starts():
     return [inside(f"cat {path}/log").count("start") for path in VOLUMES]
 
 
-class AgentTest(TransferCase):
+class AgentCase(TransferCase):
     """On mesos-local, and on a real agent."""
 
     def setUp(self):
@@ -98,17 +89,30 @@ class AgentTest(TransferCase):
             give_helpers(self.c)
         self.c.start()
 
+    def run_unnamed(self, name, image, command, **data):
+        """Outside an application, a job follows its tag. So it gets VOLUMEs that its file does not name."""
+        tag = f"localhost/{name}:moving"
+        ENGINE.run("tag", BUSYBOX, tag)
+        job = service(f"[ ! -d /srv-beside ] || {{ {command}; }}; {IDLE}", docker={"image": tag},
+                      data={"size": 50, **data})
+        self.aurora(f"job run @{name}", job)
+        ENGINE.run("tag", image, tag)
+        self.aurora(f"job restart @{name}")
+        return job
+
+
+class AgentTest(AgentCase):
     def run_job(self, name="db", **fields):
-        job = service(COUNTS, **{"docker": {"image": IMAGE}, "data": {"size": 50, "mount": "/srv"}} | fields)
+        job = service(COUNTS, **{"docker": {"image": IMAGE}, "data": NAMED} | fields)
         self.aurora(f"job run @{name}", {field: value for field, value in job.items() if value is not None})
         starts()
 
     @in_ci
-    def test_each_volume_lies_on_data(self):
+    def test_each_volume_below_a_mount_lies_on_data(self):
         self.start()
         self.run_job()
         self.aurora("job restart @db")
-        self.assertEqual(starts(), [2, 2, 2, 2])
+        self.assertEqual(starts(), [2, 2, 2, 1])
         self.assertEqual(inside("cat /srv/modules/index.js; stat -c '%u:%g %a' /srv/db /srv/db/wal"),
                          "code\n1234:1234 750\n1234:1234 755\n")
         self.assertEqual((self.files("db") / "deep/er/log").read_text(), "start\n" * 2)
@@ -117,9 +121,9 @@ class AgentTest(TransferCase):
         self.start()
         for name, mount in ("at", "/srv/db"), ("above", "/srv"), ("within", "/srv/db/wal"):
             with self.subTest(name):
-                self.run_job(name, data={"size": 50, "mount": "/svr"})
+                job = self.run_unnamed(name, IMAGE, COUNTS, mount="/svr")
                 inside("echo row >/srv/db/wal/rows")
-                corrected = service(COUNTS, docker={"image": IMAGE}, data={"size": 50, "mount": mount})
+                corrected = job | {"data": {"size": 50, "mount": mount}}
                 plan = partial(self.aurora, f"job plan @{name}", corrected, status=None)
                 self.wait(lambda plan=plan: "--start-empty" not in plan(), "the report that the mount is empty")
                 self.aurora(f"job run @{name}", corrected)
@@ -128,13 +132,13 @@ class AgentTest(TransferCase):
                 self.aurora(f"job killall @{name}")
 
     def test_a_new_volume_is_empty_although_it_gets_another_volume_of_the_image(self):
-        image = ENGINE.add_image("localhost/initdb:1", cmd=["/bin/sh"], settings=("VOLUME /unused",))
-        like_initdb = '[ -e /srv/rows ] || [ ! "$(ls -A /srv)" ] || exit 3; '
-        like_initdb += f"echo start | tee -a /srv/rows /unused/log; {IDLE}"
+        image = ENGINE.add_image("localhost/initdb:1", cmd=["/bin/sh"], settings=("VOLUME /srv-beside",))
+        like_initdb = '[ -e /srv/rows ] || [ ! "$(ls -A /srv)" ] || exit 3; echo start | tee -a /srv/rows /srv-beside/log'
         self.start()
-        self.aurora("job run @db", service(like_initdb, docker={"image": image}, data={"size": 50, "mount": "/srv"}))
-        log = self.files("db") / ".aurora-rescued/unused/log"
+        self.run_unnamed("db", image, like_initdb, mount="/srv")
+        log = self.files("db") / ".aurora-rescued/srv-beside/log"
         self.wait(log.exists, "the VOLUME is on the volume")
+        self.wait(lambda: "log" not in self.aurora("task exec @db/0 -- find /srv"), "the mount does not show it")
         self.aurora("job restart @db")
         self.wait(lambda: log.read_text() == "start\n" * 2, "the second start")
         self.assertEqual(self.c.tasks(jobName="db", statuses=["FAILED"]), [])
@@ -178,41 +182,23 @@ class AgentTest(TransferCase):
         self.load("@other/0", archive.read_bytes())
         self.assertEqual(shell("cat /b/file"), ["second"])
 
-    def test_unchanged_files_follow_the_image(self):
-        def run(image, command):
-            self.aurora("job run @db", service(IDLE, docker={"image": image}, data={"size": 50, "mount": "/srv"}))
-            container = ENGINE.run("ps", "--quiet", f"--filter=ancestor={image}").strip()
-            return [ENGINE.run("exec", f"--workdir={path}", container, "sh", "-c", command).split()
-                    for path in ("/srv/modules", "/beside")]
-
-        self.start()
-        run(add_edition("1", {"lib/code": "first", "gone/deep/file": "first", "settings": "first", ".keep": "first"}),
-            "echo edited >settings; echo own >lib/upload")
-        found = run(add_edition("2", {"lib/code": "second", "settings": "second", "new": "second"}),
-                    "grep -r . * | sort; ls -A; stat -c %u . new")
-        expected = "lib/code:second lib/upload:own new:second settings:edited lib new settings 1234 1234"
-        self.assertEqual(found, [expected.split()] * 2)
-
-        # The last release's client asks for this before it goes back further.
-        self.wait(lambda: self.current("db").get("keepsImageFiles"), "the agent's report")
-
     def test_below_one_of_several_mounts_and_below_storage(self):
         self.start()
-        self.run_job(data={"size": 50, "mounts": {"all": "/srv"}})
+        self.run_job(data=NAMED | {"mount": None, "mounts": {"all": "/srv"}})
         self.aurora("job restart @db")
         self.assertEqual((self.files("db") / "all/db/log").read_text(), "start\n" * 2)
 
         self.aurora("job killall @db")
         self.run_job("web", data=None, storage={"up": "/srv"})
         self.aurora("job restart @web")
-        self.assertEqual(starts(), [2, 2, 1, 1])
+        self.assertEqual(starts(), [2, 2, 2, 1])
         self.assertEqual((self.storage / "www-data/prod/up/db/log").read_text(), "start\n" * 2)
         self.aurora("job killall @web")
         self.wait(lambda: "/prod/up/db " not in Path("/proc/self/mountinfo").read_text(), "no mount is left")
 
     def test_an_archive_without_the_directories_of_its_mounts_is_refused(self):
         self.start()
-        self.run_job(data={"size": 50, "mounts": {"uploads": "/srv"}})
+        self.run_job(data=NAMED | {"mount": None, "mounts": {"uploads": "/srv"}})
         source = Path(self.c.dir, "source")
         source.mkdir()
         (source / "photo").write_text("teapot")
@@ -238,7 +224,7 @@ class AgentTest(TransferCase):
         data = {"size": 50, "mount": "/var/lib/postgresql"}
         ENGINE.add_image("localhost/old:17", cmd=["/bin/sh"], settings=("VOLUME /var/lib/postgresql/data",))
         self.start()
-        self.run_job(data=data)
+        self.aurora("job run @db", service(IDLE, docker={"image": BUSYBOX}, data=data))
         (self.files("db") / "18/docker").mkdir(parents=True)
         (self.files("db") / "18/docker/PG_VERSION").write_text("18\n")
 
@@ -264,7 +250,7 @@ class AgentTest(TransferCase):
     @unittest.skipUnless(ON_MESOS, "ServerTest has the upgrade of mesos-local")
     def test_an_agent_gets_the_wrapper_while_the_task_runs(self):
         self.c.start()
-        self.run_job()
+        self.run_unnamed("db", IMAGE, COUNTS, mount="/srv")
         self.aurora("job restart @db")
         self.assertEqual(starts(), [1, 1, 1, 1])
         inside("echo row >/srv/db/wal/rows; touch /srv/own")
@@ -405,24 +391,12 @@ class ServerTest(Case):
                          "log\nwal\n1234:1234 750\n77:78 644\n")
         self.assertEqual(len(list(self.volume().glob("db.hidden.*/stale"))), 1)
 
-    def test_the_way_back_to_0_10_and_forward_again_loses_no_file(self):
-        self.start_under(RESETS_VOLUMES, data={"size": 50, "mount": "/srv"})
-        inside("touch /srv-beside/first /srv/modules/first")
-        earlier = self.program.read_text()
+    def test_the_files_below_storage_of_a_task_of_the_last_release_are_rescued(self):
+        self.start_under(RELEASES[-1], storage={"up": "/srv"})
+        inside("echo upload >/srv/modules/upload")
         self.upgrade()
         self.restart()
-
-        with self.c.mesos_down(signal.SIGHUP):
-            self.program.write_text(earlier)
-        self.restart()
-        inside("test -f /srv-beside/first && touch /srv-beside/second /srv/modules/second")
-
-        # That version resets a VOLUME with files of the image, so there the log would have two versions.
-        (self.volume() / "modules/log").unlink()
-        self.upgrade()
-        self.restart()
-        self.assertEqual(inside("ls /srv-beside; ls /srv/modules").split(),
-                         ["first", "log", "second", "first", "index.js", "log", "second"])
+        wait_until(lambda: inside("cat /srv/modules/*") == "code\nstart\nstart\nupload\n", DEADLINE_S)
 
     def test_storage_is_merged(self):
         self.start_under(HIDES_VOLUMES, storage={"up": "/srv"})
@@ -500,7 +474,7 @@ class ServerTest(Case):
 
     def test_the_user_of_an_image_can_list_its_volume(self):
         self.c.start()
-        self.deploy("db", COUNTS, docker={"image": IMAGE}, data={"size": 50, "mount": "/srv"})
+        self.deploy("db", COUNTS, docker={"image": IMAGE}, data=NAMED)
         self.volume().chmod(0o771)  # as 0.9.0 has left it
         self.restart()
         self.assertIn("db", ENGINE.run("exec", "--user=999:999", newest_container(), "ls", "/srv"))

@@ -56,7 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     if (m) check_round_trip(m, d, &a);
     if (m && d == types[0]) use_offers(m, &a);
     struct status_update u;
-    if (m && d == types[1]) status_convert(m, &u);
+    if (m && d == types[1]) status_convert(m, &u, &a);
     arena_release(&a);
     return 0;
 }

@@ -39,7 +39,7 @@ ON_MESOS = [*DECISIONS, "test_command_contract", "test_containers", "test_launch
             "test_names", "test_secrets", "test_shared_storage", "test_shop", "test_stack",
             "test_app_django", "test_logs_since", "test_output_times",
             "test_shared_transfers", "test_offsite", "test_dump_presets", "test_dump_rehearsals",
-            "test_offsite_copies.OldContainersTest", "test_image_volumes.AgentTest",
+            "test_offsite_copies.OldContainersTest", "test_image_volumes.AgentTest", "test_named_volumes",
             "test_dumps.DockerTest", "test_volume_owners", "test_app_destroy", "test_app_images.InCluster",
             "test_task_logs", "test_transfer_faults", "test_trimmed_reads", "test_updates", "test_volume_database",
             "test_volume_growth", "test_volume_transfers", "test_volumes", "test_routes",

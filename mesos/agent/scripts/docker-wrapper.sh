@@ -127,7 +127,7 @@ prepare_launch() (
 
   read_mounts "${@:3}"
   lead_mounts_to_volume
-  prepare_mounts "$1" "$2" none
+  prepare_mounts "$1" "$2" none image
 )
 
 # The agent names the container just before the job's own options, and the image follows those.

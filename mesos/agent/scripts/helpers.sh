@@ -44,7 +44,7 @@ wrap_docker() {
 export PATH=${PATH@Q}
 docker=${1@Q} options=(${options[*]@Q}) TRIM_OUTPUT=$TRIM_OUTPUT
 volumes=${agent_dir@Q}/volumes/roles owners=${WORK_DIR@Q}/volume-owners earlier=${WORK_DIR@Q}/earlier-containers
-$(<"$here/image_volumes.sh")
+$(cd "$here" && cat kept_directories.sh fill.sh rescue.sh waiting_room.sh image_volumes.sh)
 socket_option=("\${@:1:2}")
 ask_docker() { env -i PATH="\$PATH" HOME=/nonexistent "\$docker" "\${socket_option[@]}" "\$@"; }
 $(<"$here/images.sh")

@@ -75,7 +75,7 @@ bool confine_to_volume(const char *directory, struct copy_options *o, struct cop
     arena_release(&a);
     if (!has_entered) return false;
 
-    /* See mesos/agent/scripts/image_volumes.sh. */
+    /* See mesos/agent/scripts/rescue.sh. */
     if (o->size_mb || faccessat(AT_FDCWD, ".aurora-rescuing", F_OK, AT_SYMLINK_NOFOLLOW) != 0) return true;
     return copy_fail(r, "the volume has .aurora-rescuing, so files of an earlier container are still outside it. Start "
                         "the job, which moves them or says what to do");

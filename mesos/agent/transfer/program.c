@@ -64,7 +64,7 @@ static const char *find_source(struct arena *a)
     return path;
 }
 
-/* See begin_waiting in mesos/agent/scripts/image_volumes.sh. */
+/* See mesos/agent/scripts/waiting_room.sh. */
 static void take_in_waiting_files(const char *directory, struct arena *a)
 {
     const char *room = arena_textf(a, "%s/../../../.aurora-waiting/%s", directory, getenv(TRANSFER_VOLUME));

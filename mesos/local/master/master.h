@@ -150,8 +150,9 @@ const char *task_agent_pid(const struct task *t, char out[UPID_TEXT_MAX]);
 bool task_is_real(const struct task *t); /* it is not simulated, and its command runs */
 /* Sets the sandbox that /state shows. Copies the path. */
 void task_set_sandbox(struct task *t, const char *path);
-/* Sets the id of the image that the task's updates report, as those of Mesos's Docker executor do. Copies it. */
-void task_set_image(struct task *t, const char *name, const char *id, const char *digests);
+/* Sets what the task's updates report of its image, as those of Mesos's Docker executor do. It copies the strings, of
+ * which the last two may be NULL. */
+void task_set_image(struct task *t, const char *name, const char *id, const char *digests, const char *volumes_json);
 /* Its last update gets this as LABEL_LAST_USE. */
 void task_set_last_use(struct task *t, const struct recent_use *use);
 /* The state of a task has changed on its agent, which sends a status update. The reason may be -1 and the message NULL.

@@ -64,13 +64,14 @@ void task_set_sandbox(struct task *t, const char *path)
     t->run_path = xstrdup(path);
 }
 
-void task_set_image(struct task *t, const char *name, const char *id, const char *digests)
+void task_set_image(struct task *t, const char *name, const char *id, const char *digests, const char *volumes_json)
 {
     buf_reset(&t->inspection);
     buf_addf(&t->inspection, "[{\"Image\":\"%s\",\"Config\":{", id);
     json_add_string_field(&t->inspection, "Image", str_c(name));
+    if (volumes_json) buf_addf(&t->inspection, ",\"Volumes\":%s", volumes_json);
     json_begin_object_field(&t->inspection, "Labels");
-    json_add_string_field(&t->inspection, LABEL_DIGESTS, str_c(digests));
+    if (digests) json_add_string_field(&t->inspection, LABEL_DIGESTS, str_c(digests));
     buf_adds(&t->inspection, "}}}]");
 }
 

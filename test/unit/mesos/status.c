@@ -73,7 +73,7 @@ static void test_timestamps(void **state)
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         struct status_update u;
         f->status.timestamp = all[i].seconds;
-        status_convert(&f->message, &u);
+        status_convert(&f->message, &u, NULL);
         assert_int_equal(u.timestamp_ms, all[i].ms);
     }
 }
@@ -88,7 +88,7 @@ static void test_unknown_enum_values(void **state)
         f->status.has_source = f->status.has_reason = true;
         f->status.source = (Mesos__TaskStatus__Source)all[i];
         f->status.reason = (Mesos__TaskStatus__Reason)all[i];
-        status_convert(&f->message, &u);
+        status_convert(&f->message, &u, NULL);
         assert_int_equal(u.state, all[i]);
         assert_int_equal(u.source, all[i]);
         assert_null(u.reason_name.p);
@@ -100,17 +100,17 @@ static void test_who_wants_an_acknowledgement(void **state)
 {
     struct fixture *f = *state;
     struct status_update u;
-    status_convert(&f->message, &u);
+    status_convert(&f->message, &u, NULL);
     assert_true(u.has_uuid);
     assert_memory_equal(u.uuid, uuid, 16);
     for (size_t n = 0; n <= 17; n++) {
         f->update.uuid.len = n;
-        status_convert(&f->message, &u);
+        status_convert(&f->message, &u, NULL);
         assert_int_equal(u.has_uuid, n == 16);
     }
     f->update.uuid.len = 16;
     f->message.pid = "@0.0.0.0:0"; /* an update that the master makes itself */
-    status_convert(&f->message, &u);
+    status_convert(&f->message, &u, NULL);
     assert_false(u.has_uuid);
 }
 
@@ -139,7 +139,7 @@ static void test_the_digest_is_that_of_the_launched_name(void **state)
         f->status.data = (ProtobufCBinaryData){ (size_t)n, (uint8_t *)text };
 
         struct status_update u;
-        status_convert(&f->message, &u);
+        status_convert(&f->message, &u, NULL);
         assert_string_equal(u.image_id, HASH("0"));
         assert_string_equal(u.image_digest, all[i].wanted);
         assert_true(u.knows_digests);

@@ -470,6 +470,8 @@ static void admit(struct command *c, const struct api_release_request *given, bo
     if (!application_is_settled(c, request->application)) return;
     if (!is_plan && execution_find(c->s, request->application) && migration_awaits_itself(c, request->application))
         return;
+    for (uint32_t i = 0; i < request->n_jobs; i++)
+        if (!kept_paths_are_known(c, &request->jobs[i])) return;
 
     struct admission *m = xcalloc(1, sizeof(*m));
     struct arena *a = &m->read.arena;

@@ -1,6 +1,7 @@
 /* Deploys, runs or stops one job of a release, and judges the outcome. */
 #include "core/platform/apps/release/release_impl.h"
 
+#include "core/jobs/kept_paths.h"
 #include "core/replace/surge.h"
 #include "core/record/images.h"
 #include "core/platform/network/routes/routes.h"
@@ -211,6 +212,11 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
 {
     const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
     if (!wanted) return forward_fail(s, x, j, "Its configuration is not stored.", (struct str){ 0 });
+
+    /* The admission may have been long ago. */
+    struct str awaited =
+        x->release->reverts_to ? (struct str){ 0 } : kept_paths_awaited(s, wanted, s->mono_ms - KEPT_PATHS_LATELY_MS);
+    if (awaited.p) return execution_wait(s, x, j->key, arena_strf(&s->step.scratch, "%s.", awaited.p));
 
     struct command c = release_command(s, x->release->user);
     c.deploys_whole_role = x->stored->deploys_whole_role;

@@ -2,6 +2,7 @@
  * image becomes a part of each job's config: core/thrift/release_marks.h. A revert fetches its target's images. */
 #include "core/platform/apps/release/release_impl.h"
 
+#include "core/jobs/image_volumes.h"
 #include "core/replace/pulls.h"
 #include "core/launch/plan.h"
 #include "core/record/images.h"
@@ -63,7 +64,7 @@ static const struct pull_result *ask(struct sched *s, struct execution *x, const
                                      struct launch_image image, enum pull_mode mode)
 {
     struct pull_request request = {
-        job, image_name(job), image, mode, .since_ms = x->op.began_ms, .keeps_image = true
+        job, image_of_process(job, 0, &s->step.scratch), image, mode, .since_ms = x->op.began_ms, .keeps_image = true
     };
     struct str asked = image.reference.p ? image.reference : request.name;
     for (const struct image_answer *known = x->images.answers; known; known = known->next)
@@ -80,6 +81,7 @@ static const struct pull_result *ask(struct sched *s, struct execution *x, const
     struct image_answer *answer = ARENA_NEW(a, struct image_answer);
     *answer = (struct image_answer){ arena_str(a, asked), mode, result, x->images.answers };
     answer->result.image = *(struct api_resolved_image *)thrift_clone(&api_resolved_image_desc, &result.image, a);
+    answer->result.volumes = arena_str(a, result.volumes);
     answer->result.failure = arena_str(a, result.failure);
     x->images.answers = answer;
     return &answer->result;
@@ -276,6 +278,38 @@ static bool resolve_for_revert(struct sched *s, struct execution *x, struct api_
     return job_is_unchanged(s, wanted) || take_agents_image(s, x, j, wanted, NULL);
 }
 
+/* ---------------- the image's VOLUMEs ---------------- */
+
+/* The pull of the image that the job will get. NULL while it is awaited. */
+static const struct pull_result *pull_of_job(struct sched *s, struct execution *x, const struct api_release_job *j,
+                                             const struct api_task_config *task)
+{
+    for (const struct image_answer *known = x->images.answers; known && j->image_id.n; known = known->next)
+        if (str_eq(known->result.image.id, j->image_id)) return &known->result;
+
+    struct api_resolved_image image = { .id = j->image_id, .digest = j->image_digest };
+    bool is_one_server = job_is_on_one_server(s, j->key);
+    return ask(s, x, task, image_locate(image_name(task), &image, is_one_server, &s->step.scratch), PULL_IF_MISSING);
+}
+
+static bool names_volumes(struct sched *s, struct execution *x, const struct api_release_job *j,
+                          const struct api_task_config *task)
+{
+    enum image_change change = job_gets_other_image(s, j) ? IMAGE_HAS_MOVED : IMAGE_BY_NAME;
+    if (!image_volumes_need_check(s, task, change)) return true;
+
+    const struct pull_result *pulled = pull_of_job(s, x, j, task);
+    if (!pulled) return false;
+    struct str refusal = image_volumes_refusal(s, task, change, pulled->volumes);
+    if (!refusal.p) return true;
+
+    struct str reason = STR("Its file does not name each VOLUME of its image. No job was changed.");
+    execution_abandon(s, x, (struct api_release_failure){ .job = j->key, .reason = reason, .details = refusal });
+    return false;
+}
+
+/* ---------------- all jobs ---------------- */
+
 bool images_check(struct sched *s, struct execution *x)
 {
     const struct api_release *r = x->release;
@@ -285,9 +319,12 @@ bool images_check(struct sched *s, struct execution *x)
         if (!wanted || j->state != API_RELEASE_JOB_STATE_WAITING) continue;
 
         /* The Mesos containerizer tells no ids. Its images are pulled before each stop: core/replace/images.c. */
-        if (!image_is_for_docker(wanted->description->task_config)) continue;
+        const struct api_task_config *task = wanted->description->task_config;
+        bool has_id = image_is_for_docker(task);
+        if (!has_id && !(task_data_mb(task) && image_name(task).p)) continue;
         if (!execution_take_turn(s, x)) return false;
-        if (!(r->reverts_to ? resolve_for_revert(s, x, j, wanted) : resolve(s, x, j, wanted))) return false;
+        if (has_id && !(r->reverts_to ? resolve_for_revert(s, x, j, wanted) : resolve(s, x, j, wanted))) return false;
+        if (!r->reverts_to && !names_volumes(s, x, j, task)) return false;
 
         if (j->action == API_RELEASE_ACTION_NONE && job_gets_other_image(s, j))
             j->action = wanted->description->cron_schedule.p ? API_RELEASE_ACTION_SCHEDULE : API_RELEASE_ACTION_UPDATE;

@@ -363,7 +363,8 @@ static void prepare_mounts(struct container *c)
 {
     static const char *const trusted[] = { [TRUSTS_NONE] = "none", [TRUSTS_VOLUME] = "volume", [TRUSTS_ALL] = "all" };
     struct words call = { 0 };
-    WORDS_ADD(&call, "prepare_container", c->name, c->image_id, trusted[c->request.trust]);
+    WORDS_ADD(&call, "prepare_container", c->name, c->image_id, trusted[c->request.trust],
+              c->request.has_sandbox_user ? "user" : "image");
     words_add_list(&call, (const char *const *)c->request.options.v, c->request.options.n);
     c->step = engine_call_on_volumes(c->config.engine, &call, ENGINE_TIMEOUT_MS, on_mounts_prepared, c);
     words_release(&call);
@@ -416,10 +417,11 @@ static void on_image(const struct child_result *result, void *arg)
     c->step = NULL;
     if (!*id) buf_addf(&c->failure, "Failed to pull image '%s': %s", c->image, result->error);
     const char *last_line = strrchr(result->output, '\n');
-    if (*id && c->config.on_image) c->config.on_image(id, last_line ? last_line + 1 : "", c->config.arg);
+    const cJSON *config = cJSON_GetObjectItem(image, "Config");
+    if (*id && c->config.on_image)
+        c->config.on_image(id, last_line ? last_line + 1 : "", cJSON_GetObjectItem(config, "Volumes"), c->config.arg);
 
-    if (*id && c->order == ORDER_RUN &&
-        c->config.describe(cJSON_GetObjectItem(image, "Config"), &c->request, &c->failure, c->config.arg)) {
+    if (*id && c->order == ORDER_RUN && c->config.describe(config, &c->request, &c->failure, c->config.arg)) {
         begin_creation(c, id);
     } else {
         container_remove(c);

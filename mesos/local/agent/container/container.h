@@ -27,7 +27,8 @@ enum container_trust { TRUSTS_NONE, TRUSTS_VOLUME, TRUSTS_ALL };
 /* What to create. */
 struct container_request {
     enum container_network network; /* that which the options choose */
-    bool has_kept_files;            /* it may have `data` or `storage` that needs image_volumes.sh */
+    bool has_kept_files;            /* it has `data` or `storage`, and so needs image_volumes.sh */
+    bool has_sandbox_user;          /* it runs as the owner of its sandbox, whatever the image says */
     enum container_trust trust;
     struct words preparation; /* a command that prints more options, and may fail; empty: none */
     struct words options;
@@ -77,8 +78,9 @@ struct container_config {
     enum container_stop stop;
     int64_t grace_ms;              /* after its stop signal, if the engine loses it while it runs */
     const struct sandbox *sandbox; /* receives the output; it outlives the container */
-    /* Optional: it will be created from this image. `digests` is the value of LABEL_DIGESTS. */
-    void (*on_image)(const char *id, const char *digests, void *arg);
+    /* Optional: it will be created from this image. `digests` is the value of LABEL_DIGESTS, and `volumes` the
+     * image's "Volumes", or NULL. */
+    void (*on_image)(const char *id, const char *digests, const cJSON *volumes, void *arg);
     /* Fills the request, given the "Config" of the image. False, with a reason in err_text, ends the container. */
     bool (*describe)(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg);
     /* Also called, just before on_end, for a container that has already exited. Its pid is then 0. */

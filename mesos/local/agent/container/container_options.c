@@ -7,6 +7,7 @@
 #include "mesos/local/agent/network/port_list.h"
 
 #include "core/launch/docker_parameters.h"
+#include "core/launch/shared_storage.h"
 #include "core/launch/wall.h"
 
 #include <arpa/inet.h>
@@ -45,6 +46,13 @@ const char *task_info_image(const Mesos__TaskInfo *info)
     if (task_info_is_docker(info)) return info->container->docker->image;
     const Mesos__Image *image = info->container && info->container->mesos ? info->container->mesos->image : NULL;
     return image && image->docker ? image->docker->name : NULL;
+}
+
+const char *task_info_label(const Mesos__TaskInfo *info, const char *key)
+{
+    for (size_t i = 0; info->labels && i < info->labels->n_labels; i++)
+        if (strcmp(info->labels->labels[i]->key, key) == 0) return info->labels->labels[i]->value;
+    return NULL;
 }
 
 const char *run_agent_address(const struct run *run)
@@ -106,6 +114,7 @@ static void add_sandbox_user(const struct translation *t)
         WORDS_ADD(&t->out->options, "--user=0:0");
     else
         words_addf(&t->out->options, "--user=%u:%u", uid, gid);
+    t->out->has_sandbox_user = true;
     if (uid != 0) WORDS_ADD(&t->out->options, "--cap-drop=ALL");
     if (t->is_confined) WORDS_ADD(&t->out->options, "--security-opt=no-new-privileges");
 }
@@ -254,6 +263,7 @@ static bool add_parameters(const struct translation *t, bool as_role)
     for (size_t i = 0; i < d->n_parameters; i++) {
         const char *key = d->parameters[i]->key;
         if (strcmp(key, "env") == 0 || strcmp(key, "env-file") == 0) continue; /* see container_variables.c */
+        if (mounts_is_scratch_parameter(t->info, d->parameters[i])) continue;
         if (storage_translate_parameter(t->run->config, d->parameters[i], &t->out->options)) continue;
 
         bool is_volume_group = strcmp(key, "group-add") == 0 && strcmp(d->parameters[i]->value, VOLUME_GROUP_ID) == 0;
@@ -400,15 +410,22 @@ static enum container_trust trust_of(const struct translation *t)
     return volumes->n && volumes_is_sealed(t->run, volumes->v[1]) ? TRUSTS_VOLUME : TRUSTS_NONE;
 }
 
+static bool mounts_storage(const struct words *options)
+{
+    for (size_t i = 0; i < options->n; i++)
+        if (strstr(options->v[i], "/" STORAGE_ROOT "/")) return true;
+    return false;
+}
+
 bool options_of_run(const struct run *run, const struct engine *engine, const cJSON *image,
                     struct container_request *out, struct buf *err_text)
 {
     struct translation t = { run, run->info, engine, options_are_confined(run->config, engine), out, err_text };
-    bool has_image_volumes = cJSON_GetArraySize(cJSON_GetObjectItem(image, "Volumes")) > 0;
-    out->has_kept_files = task_info_image(t.info) && (run->volumes.n || has_image_volumes);
     out->trust = trust_of(&t);
     add_limits(&t);
     if (task_info_image(t.info) && !mounts_add_options(run, t.is_confined, &out->options, err_text)) return false;
     if (!container_variables(run, t.is_confined, out, err_text)) return false;
-    return task_info_is_docker(t.info) ? translate_docker(&t) : translate_mesos(&t, image);
+    if (!(task_info_is_docker(t.info) ? translate_docker(&t) : translate_mesos(&t, image))) return false;
+    out->has_kept_files = task_info_image(t.info) && (run->volumes.n || mounts_storage(&out->options));
+    return true;
 }

@@ -14,6 +14,8 @@
 bool task_info_is_docker(const Mesos__TaskInfo *info);
 /* The name of the task's Docker image, under either containerizer; NULL if it has none. */
 const char *task_info_image(const Mesos__TaskInfo *info);
+/* NULL: the task has no such label. */
+const char *task_info_label(const Mesos__TaskInfo *info, const char *key);
 bool task_info_has_port(const Mesos__TaskInfo *info, uint32_t port);
 /* Whether one of the task's ports is in only one of the lists (port_list.h). */
 bool task_info_ports_differ(const Mesos__TaskInfo *info, const char *list, const char *other_list);

@@ -17,7 +17,8 @@
 #include <unistd.h>
 
 #define LABEL "mesos-local.work-dir"
-#define VOLUME_FUNCTIONS SCRIPT_IMAGE_VOLUMES SCRIPT_VOLUME_CALLS
+#define VOLUME_FUNCTIONS                                                                                               \
+    SCRIPT_KEPT_DIRECTORIES SCRIPT_FILL SCRIPT_RESCUE SCRIPT_WAITING_ROOM SCRIPT_IMAGE_VOLUMES SCRIPT_VOLUME_CALLS
 
 /* Podman lowers its own limit of processes to the kernel's pid_max, which is seldom less than this. */
 enum { OPEN_FILES_MAX = 1 << 20, PROCESSES_MAX = 32768 };
@@ -352,7 +353,7 @@ void engine_create_words(const struct engine *e, const char *name, bool is_detac
     WORDS_ADD(out, e->program, "create", "--name", name, "--no-healthcheck", "--stop-timeout=0",
               "--security-opt=label=disable");
     words_addf(out, "--label=" LABEL "=%s", e->work_dir);
-    WORDS_ADD(out, "--label=aurora.image-volumes=yes", "--label=aurora.image-volumes-kept=yes"); /* image_volumes.sh */
+    WORDS_ADD(out, "--label=aurora.image-volumes=yes", "--label=aurora.image-volumes-kept=yes"); /* rescue.sh */
 
     /* The log bridges the time in which mesos-local does not copy the output. */
     if (is_detached && engine_keeps_containers(e))

@@ -21,10 +21,10 @@ refuse_unrescued_volume() {
 # Arguments: those of prepare_mounts, and the container's options.
 prepare_container() {
   engine=("$program") helper_options=("--label=$label" "--label=$placed_label=yes" "--name=$1-helper")
-  read_mounts "${@:4}"
+  read_mounts "${@:5}"
   volume=${sources[$in_sandbox/data]-}
   [[ ! $volume ]] || { refuse_unrescued_volume && stop_volume_users; } || return
-  prepare_mounts "$1" "$2" "$3"
+  prepare_mounts "${@:1:4}"
 }
 
 # Fails, and keeps the container, if its files cannot be rescued.

@@ -5,6 +5,9 @@
 #include "mesos/local/agent/disk/storage.h"
 #include "mesos/local/agent/disk/volumes.h"
 #include "mesos/agent/output/paths.h"
+#include "mesos/image_labels.h"
+
+#include "core/launch/sandbox.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -265,6 +268,27 @@ static bool add_volume(struct mounting *m, const Mesos__Volume *v)
     return add_mount(m, source, target, v->mode == MESOS__VOLUME__MODE__RO);
 }
 
+bool mounts_is_scratch_parameter(const Mesos__TaskInfo *info, const Mesos__Parameter *p)
+{
+    if (strcmp(p->key, "mount") != 0 || !str_has_prefix(str_c(p->value), SCRATCH_MOUNT)) return false;
+    return str_list_has(str_c(task_info_label(info, LABEL_SCRATCH)), ',', str_c(p->value + strlen(SCRATCH_MOUNT)));
+}
+
+/* Each path gets an anonymous volume, which the engine fills from the image and removes with the container. */
+static bool add_scratch(const struct mounting *m)
+{
+    for (struct str rest = str_c(task_info_label(m->run->info, LABEL_SCRATCH)); rest.n;) {
+        struct str path = str_cut(&rest, ',');
+        const char *problem = docker_mount_problem(path);
+        if (problem) {
+            buf_addf(m->err_text, "The scratch path '%.*s' %s", STR_ARG(path), problem);
+            return false;
+        }
+        words_addf(m->out, "--volume=%.*s", STR_ARG(path));
+    }
+    return true;
+}
+
 bool mounts_add_options(const struct run *run, bool is_confined, struct words *out, struct buf *err_text)
 {
     struct mounting m = { run, is_confined, out, err_text };
@@ -273,5 +297,5 @@ bool mounts_add_options(const struct run *run, bool is_confined, struct words *o
     for (size_t i = 0; ok && i < run->volumes.n; i += 2)
         ok = add_mount(&m, run->volumes.v[i + 1], run->volumes.v[i], false);
     for (size_t i = 0; ok && i < c->n_volumes; i++) ok = is_placeholder(c->volumes[i]) || add_volume(&m, c->volumes[i]);
-    return ok;
+    return ok && add_scratch(&m);
 }

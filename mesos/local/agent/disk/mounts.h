@@ -18,5 +18,7 @@ bool mounts_prepare(const struct run *run, struct buf *err_text);
 bool mounts_add_options(const struct run *run, bool is_confined, struct words *out, struct buf *err_text);
 /* False, with a reason in err_text, if a confined container cannot mount this absolute path of the host. */
 bool mounts_confined_allows(const struct runner_config *config, const char *path, struct buf *err_text);
+/* Whether the parameter repeats a path of LABEL_SCRATCH, for which mounts_add_options() has an option. */
+bool mounts_is_scratch_parameter(const Mesos__TaskInfo *info, const Mesos__Parameter *p);
 
 #endif

@@ -27,15 +27,6 @@ static bool is_probe(const struct run *run)
     return str_has_prefix(str_c(run->info->task_id->value), PROBE_TASK_PREFIX);
 }
 
-/* NULL: the task has no such label. */
-static const char *label_of(const struct run *run, const char *key)
-{
-    const Mesos__Labels *labels = run->info->labels;
-    for (size_t i = 0; labels && i < labels->n_labels; i++)
-        if (strcmp(labels->labels[i]->key, key) == 0) return labels->labels[i]->value;
-    return NULL;
-}
-
 static bool describe_container(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg)
 {
     struct run *run = arg;
@@ -159,10 +150,16 @@ static void on_container_end(const struct container_end *end, void *arg)
     run_finish_exited(run, end->status, by_signal ? signo : 0);
 }
 
-static void on_container_image(const char *id, const char *digests, void *arg)
+static void on_container_image(const char *id, const char *digests, const cJSON *volumes, void *arg)
 {
     struct run *run = arg;
-    if (run->task && task_info_is_docker(run->info)) task_set_image(run->task, task_info_image(run->info), id, digests);
+    bool is_docker = task_info_is_docker(run->info);
+    if (!run->task || (!is_docker && !is_probe(run))) return;
+
+    /* Like the Mesos containerizer, `image` tells no id. But here its VOLUMEs count. */
+    char *json = volumes && is_probe(run) ? cJSON_PrintUnformatted(volumes) : NULL;
+    task_set_image(run->task, task_info_image(run->info), is_docker ? id : "", is_docker ? digests : NULL, json);
+    cJSON_free(json);
 }
 
 static struct container_config container_config_of(struct run *run)
@@ -225,9 +222,9 @@ static void start_container(struct run *run)
     config.id = run_container_id(run);
     config.image = image ? image : ENGINE_EMPTY_IMAGE;
     if (is_docker ? c->docker->force_pull_image : image && !c->mesos->image->cached) config.source.pull = IMAGE_ALWAYS;
-    if (label_of(run, LABEL_NEVER_PULLS)) config.source.pull = IMAGE_NEVER;
-    config.source.id = label_of(run, LABEL_IMAGE_ID);
-    config.source.keeper = label_of(run, LABEL_KEEPS_IMAGES);
+    if (task_info_label(run->info, LABEL_NEVER_PULLS)) config.source.pull = IMAGE_NEVER;
+    config.source.id = task_info_label(run->info, LABEL_IMAGE_ID);
+    config.source.keeper = task_info_label(run->info, LABEL_KEEPS_IMAGES);
     config.has_login = is_docker && registry_login_copy(&run->sandbox);
 
     words_release(&run->binds); /* they were for the fetcher */
