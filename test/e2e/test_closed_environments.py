@@ -268,7 +268,8 @@ class OneServerTest(Scenario, unittest.TestCase):
     def test_9_any_init_completes_a_closing_that_has_failed(self):
         program = "172.17.0.1:9100"
         self.server.run("systemd-run -q python3 -m http.server -d /srv/own 9100", check=False)
-        needy = container("a/prod/web", f"wget -qO- http://{program}/ && exec sleep 1d")
+        # On a busy machine, its call may take some seconds to fail.
+        needy = container("a/prod/web", f"wget -qO- http://{program}/ && exec sleep 1d", update={"watch": "15s"})
         self.type(f"aurora job run --bind build=1 - <<<{shlex.quote(json.dumps(needy))}")
         self.release(3)
         self.assertIn(f"a/prod/web names {program}", self.type(f"{self.INIT} --closed-environments --dry-run"))

@@ -92,8 +92,8 @@ class NamesTest(AgentCase):
 
     def test_the_user_of_an_image_owns_a_whole_volume_and_others_still_write_storage(self) -> None:
         self.start()
-        self.aurora("job run @web", service(IDLE, docker={"image": BUSYBOX, "parameters": ["user=77"]}, data=None,
-                                            storage={"www": "/srv"}))
+        other = {"image": ENGINE.add_image("localhost/other:1", settings=("USER 77",))}
+        self.aurora("job run @web", service(IDLE, docker=other, data=None, storage={"www": "/srv"}))
         self.aurora("job run @db", service(IDLE, docker=site("1"), data={"size": 50, "mount": "/own"},
                                            storage={"www": "/www"}))
         self.assertEqual(self.shell("touch /srv/own; cat /srv/index", "web"), ["1"])
