@@ -466,7 +466,14 @@ const struct api_response *rig_call(struct rig *r, const char *method, const voi
 
 const struct api_response *rig_finish(struct rig *r)
 {
-    while (!r->reply) rig_go_on(r);
+    while (!r->reply) {
+        if (!r->s->parked_calls || sched_timeout(r->s) <= r->now_ms)
+            rig_go_on(r);
+        else if (r->run_agents)
+            r->run_agents(r);
+        else
+            rig_run(r, 100);
+    }
     return r->reply;
 }
 

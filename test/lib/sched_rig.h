@@ -62,6 +62,7 @@ struct rig {
     uint64_t work;        /* of the last step, in basic blocks (test/lib/work.h) */
     /* Called after each step, and may let another scheduler take over. NULL: nothing is. */
     void (*after_step)(struct rig *r);
+    void (*run_agents)(struct rig *r); /* lets a moment pass while a call is parked; NULL: no agent answers */
 };
 
 /* config may be NULL: Aurora's defaults. Starts leading and registered unless told otherwise. */

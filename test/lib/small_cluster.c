@@ -106,8 +106,14 @@ void small_fail_over(struct small_cluster *m)
     rig_lead(&m->rig);
 }
 
+static void run_one_tick(struct rig *r)
+{
+    small_run(container_of(r, struct small_cluster, rig), TICK_MS);
+}
+
 const char *small_call(struct small_cluster *m, const char *method, const char *json)
 {
+    m->rig.run_agents = run_one_tick;
     char *quoted = (char *)small_text(m, "%s", json);
     for (char *p = quoted; (p = strchr(p, '\''));) *p = '"';
     return rig_answer(&m->rig, rig_call_json(&m->rig, method, quoted));

@@ -33,6 +33,7 @@ static struct small_cluster *m;
 static struct {
     int pushed, crashing, deleted; /* images */
     int64_t pull_ms;
+    const char *volumes; /* of each image, as in a status update */
     bool registry_is_down, agents_hide_images;
     bool has[AGENTS][IMAGES];
     struct {
@@ -72,6 +73,7 @@ static void report(const struct launch *l, int state, int image, const char *mes
                                .reason = -1,
                                .message = str_c(message),
                                .timestamp_ms = -1,
+                               .image_volumes = str_c(l->is_probe ? world.volumes : NULL),
                                .knows_digests = image > 0 };
     if (image) (void)snprintf(u.image_id, sizeof(u.image_id), "sha256:%d", image);
     if (image) (void)snprintf(u.image_digest, sizeof(u.image_digest), "sha256:d%d", image);
@@ -499,6 +501,23 @@ static void test_no_other_job_pulls_the_tag_of_a_database(void **state)
     assert_int_equal(count_pulls_of_tags(), 0);
 }
 
+static void test_a_job_with_data_waits_for_the_volumes_of_its_image(void **state)
+{
+    (void)state;
+    world.pull_ms = 30 * SECOND;
+    world.volumes = "/srv/db/\n";
+    const char *request = TEXT("{'request':%s}", database());
+    EXPECT_IN(small_call(m, "applyJob", request), "ERROR_TRANSIENT: The image of role/prod/db is being pulled");
+    EXPECT_IN(small_call(m, "applyJob", request), "\"mounts: {db: /srv/db}\"");
+    assert_int_equal(world.n_launches, 1);
+    assert_int_equal(store_task_count(m->rig.mirror), 0);
+
+    /* A registry that is down refuses nothing. The job's tasks tell of it. */
+    world.registry_is_down = true;
+    memset(world.tag, 0, sizeof(world.tag));
+    call("applyJob", request);
+}
+
 static void test_a_return_to_a_tag_takes_its_newest_image(void **state)
 {
     (void)state;
@@ -563,6 +582,7 @@ int main(void)
         TEST(test_a_change_takes_the_tag_for_all_jobs_of_its_name),
         TEST(test_force_pulls_the_tag_of_an_unknown_image),
         TEST(test_no_other_job_pulls_the_tag_of_a_database),
+        TEST(test_a_job_with_data_waits_for_the_volumes_of_its_image),
         TEST(test_a_return_to_a_tag_takes_its_newest_image),
         TEST(test_no_call_sets_the_image),
         TEST(test_a_failed_release_never_goes_live),

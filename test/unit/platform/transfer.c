@@ -1342,15 +1342,16 @@ static void deploy_file(struct world *w, const char *fields)
 
     stop_agent(w, B);
     struct api_deploy_request request = { .description = spec.job, .settings = spec.settings };
-    if (!rig_call(&w->rig, "applyJob", &(struct api_apply_job_args){ .request = &request })) rig_finish(&w->rig);
+    if (!rig_call(&w->rig, "applyJob", &(struct api_apply_job_args){ .request = &request }))
+        while (!w->rig.reply) run(w, TICK_MS);
     assert_says(rig_answer(&w->rig, w->rig.reply), "OK");
 }
 
 static void a_rejected_check_of_mounts_blames_no_volume(void **state)
 {
     struct world *w = *state;
-    reject(w, VOLUME_OPENER_PREFIX, 2);
     deploy_file(w, "docker: {image: localhost/a}\ndata: {size: 100, mounts: {a: /a}}");
+    reject(w, VOLUME_OPENER_PREFIX, 2);
     for (int i = 0; i < 4 * 60; i++) {
         run(w, TICK_MS);
         const struct api_get_pending_reason_result *r =
