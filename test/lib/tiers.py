@@ -44,7 +44,8 @@ ON_MESOS = [*DECISIONS, "test_command_contract", "test_containers", "test_launch
             "test_task_logs", "test_transfer_faults", "test_trimmed_reads", "test_updates", "test_volume_database",
             "test_volume_growth", "test_volume_transfers", "test_volumes", "test_routes",
             "test_health_headers", "test_health_commands",
-            "test_token_tasks", "test_job_addresses", "test_closed_environments"]
+            "test_token_tasks", "test_job_addresses", "test_closed_environments",
+            "test_disk_reserve.ReserveTest.test_the_database_that_fills_the_disk_is_stopped_and_not_the_site"]
 # These start a guest of their own, which cannot run inside that of CGROUPS=v2. The longest come first.
 WITH_GUEST = ["test_setup_machines", "test_one_master", "test_setup_mesos", "test_setup_interrupted",
               "test_agent_year", "test_edge_cluster", "test_first_cluster", "test_locked_cluster", "test_rotation",

@@ -4,7 +4,6 @@
 #include "mesos/agent/output/paths.h"
 #include "mesos/proto.h"
 
-#include "core/launch/output_status.h"
 #include "core/launch/transfer_task.h"
 
 #include <assert.h>
@@ -97,7 +96,6 @@ static void add_task(struct checkpoint *c, const Mesos__Checkpoint__Task *task, 
     c->tasks[c->n_tasks++] = id.p;
     c->disk_bytes += sandbox_disk(task->resources, task->n_resources);
     note_volume(c, task->resources, task->n_resources);
-    c->has_routes |= has_label(task, LABEL_HAS_ROUTES);
 
     /* The id of a loader has dots too, and its sandbox has a job's secrets. */
     (void)member_id_split(id, &sidecar);

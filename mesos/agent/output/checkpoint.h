@@ -23,8 +23,7 @@ struct checkpoint {
     int64_t disk_bytes;    /* without volumes */
     const char *volume_id; /* NULL: it has no persistent volume */
     int64_t volume_bytes;
-    bool has_routes; /* only known with a volume */
-    bool is_group;   /* each task has a sandbox of its own, inside the executor's */
+    bool is_group; /* each task has a sandbox of its own, inside the executor's */
     const char *main_task;
     const char *tasks[CHECKPOINT_MAX_TASKS]; /* the ids of the main process and of the sidecars */
     uint32_t n_tasks;

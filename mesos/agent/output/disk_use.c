@@ -8,12 +8,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <time.h>
 
 enum {
     MAX_DEPTH = 64, /* each level holds a descriptor */
     MIN_NAMED_BYTES = 100 * 1024,
-    RECENT_SECS = 60,
 };
 
 /* Which directory is being listed. It decides whether the entries are named to the user. */
@@ -63,7 +61,7 @@ static void count_file(struct walk *w, const struct stat *st)
     /* A file counts once. Giving each of its names a part needs no table of inodes. */
     int64_t bytes = st->st_nlink ? allocated_bytes(st) / (int64_t)st->st_nlink : 0;
     w->use.file_bytes += bytes;
-    if (time(NULL) - st->st_ctime <= RECENT_SECS) w->use.recent_bytes += bytes;
+    if (st->st_ctime >= w->use.recent_since) w->use.recent_bytes += bytes;
 }
 
 /* Closes the list, which is NULL after an error in errno. */

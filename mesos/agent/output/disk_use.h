@@ -10,7 +10,8 @@ enum { DISK_USE_LARGEST = 3, DISK_USE_NAME_BYTES = 80 };
 
 struct disk_use {
     int64_t output_bytes, file_bytes;
-    int64_t recent_bytes; /* of those files, the ones that have changed within a minute */
+    time_t recent_since;  /* set by the caller */
+    int64_t recent_bytes; /* of those files, the ones that have changed since then */
     /* Files and directories at the top of a task's sandbox or image, in descending order. */
     struct disk_user {
         char name[DISK_USE_NAME_BYTES];

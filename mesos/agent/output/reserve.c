@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 /* While the free space moves less, the last survey still tells what the tasks had. */
@@ -24,7 +25,10 @@ enum {
     SHORTAGE_PAUSE_MS = 200,
     SHORTAGE_CORE_PARTS = 4,
     FORESIGHT_MS = 1000,
-    RELEASE_SECS = 3, /* in which an agent reports a task's end, and mesos-local removes its container */
+    CALM_MS = 5000,        /* a shortage ends when the disk has not been short for this long */
+    CLOCK_MARGIN_SECS = 1, /* a file's time is that of the beginning of a write */
+    UNWATCHED_SECS = 60,   /* a disk that is short at the first look counts as having become so this long ago */
+    RELEASE_SECS = 3,      /* in which an agent reports a task's end, and mesos-local removes its container */
     NOTICE_MS = 15 * 60 * 1000,
 };
 
@@ -72,51 +76,105 @@ static void tell_task(const struct reserve_guard *g, const struct checkpoint *c,
     streams_close(&streams);
 }
 
-static bool stop_culprit(struct reserve_guard *g, const struct growth_survey *now)
+static void survey_again(const struct reserve_guard *g, struct growth_count *count, struct growth_survey *ret)
 {
-    const struct growing_task *t = growth_choose_culprit(now, g->short_device);
-    bool has_image;
-    if (!t || !kill_task(&t->checkpoint, &has_image)) return false;
+    struct growth_past past = { &count->survey, &g->baseline, count->since - CLOCK_MARGIN_SECS };
+    count->since = time(NULL);
+    growth_survey_take(ret, g->settings->work_dir, past);
+    growth_survey_release(&count->survey);
+}
 
-    const struct checkpoint *c = &t->checkpoint;
-    long long mb = growth_beyond_sizes(now, t, g->short_device) / MEGABYTE;
+/* What has cost one task its life must not count against its successor, or against a second task. */
+static void count_anew(const struct reserve_guard *g, struct growth_count *count, struct str stopped_job)
+{
+    struct growth_survey now;
+    survey_again(g, count, &now);
+    count->survey = now;
+
+    count->free_bytes = count->left_bytes = disk_space_of(count->path).free_bytes;
+    free(count->stopped_job);
+    count->stopped_job = xstrdup(stopped_job.p);
+}
+
+static void report_stop(struct reserve_guard *g, const struct checkpoint *c, long long mb)
+{
     logline(LOG_WARN, "task-stopped-for-disk", "task=%s growth_mb=%lld", log_value(str_c(c->main_task)).text, mb);
     (void)snprintf(g->next_notice, sizeof(g->next_notice),
                    "The disk has reached its reserve, so a task of %s was killed. It had grown by %lld MB beyond its "
                    "sizes. Make it write less, or free disk space.",
                    log_value(c->job).text, mb);
     tell_task(g, c, mb);
-
-    (void)sleep(RELEASE_SECS);
-    if (has_image && g->settings->docker) remove_container(g->settings, c);
-    return true;
 }
 
-static void survey(void *guard)
+static void survey_shortage(void *guard)
 {
     struct reserve_guard *g = guard;
+    struct growth_count *count = &g->short_disk->count;
     struct growth_survey now;
-    growth_survey_take(&now, g->settings->work_dir, &g->older, &g->newer);
-    if (g->purpose == FOR_SHORTAGE && !stop_culprit(g, &now)) {
-        growth_survey_release(&now);
+    survey_again(g, count, &now);
+
+    struct disk_space space = disk_space_of(count->path);
+    growth_survey_count(&now, count->device, MAX(count->free_bytes - space.free_bytes, 0));
+    count->free_bytes = space.free_bytes;
+
+    /* The files of a stopped task may be removed later. */
+    count->left_bytes = MIN(MAX(count->left_bytes, space.free_bytes), space.reserve_bytes);
+
+    const struct growing_task *t =
+        growth_choose_culprit(&now, (struct shortage){ space, str_c(count->stopped_job), count->left_bytes });
+    bool has_image;
+    if (!t || !kill_task(&t->checkpoint, &has_image)) {
+        count->survey = now;
         return;
     }
 
-    /* What has cost one task its life must not count against its successor, or against a second task. */
-    if (g->purpose == FOR_SHORTAGE) growth_survey_release(&g->newer);
-    growth_survey_release(&g->older);
-    g->older = g->newer;
-    g->newer = now;
+    report_stop(g, &t->checkpoint, growth_beyond_sizes(&now, t) / MEGABYTE);
+    count_anew(g, count, t->checkpoint.job);
+    (void)sleep(RELEASE_SECS);
+    if (has_image && g->settings->docker) remove_container(g->settings, &t->checkpoint);
+    growth_survey_release(&now);
+}
+
+static void survey_baseline(void *guard)
+{
+    static const struct growth_survey none;
+    struct reserve_guard *g = guard;
+    growth_survey_take(&g->next_baseline, g->settings->work_dir, (struct growth_past){ &none, &none, 0 });
 }
 
 /* ---------------- when it is due ---------------- */
 
+static void note_engine(struct reserve_guard *g, const char *directory)
+{
+    struct stat work, engine;
+    if (!directory || stat(g->settings->work_dir, &work) != 0 || stat(directory, &engine) != 0) return;
+    (void)snprintf(g->engine_directory, sizeof(g->engine_directory), "%s", directory);
+    g->engine_has_own_disk = engine.st_dev != work.st_dev;
+}
+
+static void collect_baseline(struct reserve_guard *g)
+{
+    note_engine(g, g->next_baseline.engine_directory);
+
+    /* It may already have what has made a disk short. */
+    for (const struct guarded_disk *d = g->disks; d < g->disks + GUARDED_DISKS; d++) {
+        if (d->state != DISK_NEWLY_SHORT) continue;
+        growth_survey_release(&g->next_baseline);
+        return;
+    }
+    growth_survey_release(&g->baseline);
+    g->baseline = g->next_baseline;
+}
+
+/* Returns whether a task has been stopped. */
 static bool collect(struct reserve_guard *g, int64_t now_ms)
 {
     if (!chore_collect(&g->chore)) return false;
-    g->surveyed_ms = now_ms;
-    if (g->newer.engine_directory)
-        (void)snprintf(g->engine_directory, sizeof(g->engine_directory), "%s", g->newer.engine_directory);
+    if (!g->short_disk) {
+        collect_baseline(g);
+        return false;
+    }
+    g->short_disk->surveyed_ms = now_ms;
     if (!*g->next_notice) return false;
 
     memcpy(g->notice, g->next_notice, sizeof(g->notice));
@@ -126,51 +184,95 @@ static bool collect(struct reserve_guard *g, int64_t now_ms)
 }
 
 /* A survey takes time, so a disk that is filling fast counts as short a moment earlier. */
-static bool is_short(const struct reserve_guard *g, int disk, struct disk_space space)
+static bool is_short(const struct guarded_disk *d, struct disk_space space)
 {
-    int64_t lost_bytes = MAX(g->earlier_free_bytes[disk] - space.free_bytes, 0);
+    int64_t lost_bytes = MAX(d->earlier_free_bytes - space.free_bytes, 0);
     return space.free_bytes < space.reserve_bytes + MIN(lost_bytes, space.reserve_bytes);
 }
 
-static void start_if_due(struct reserve_guard *g, const struct disk_space *spaces, int64_t now_ms)
+static void observe(struct guarded_disk *d, struct disk_space space, int64_t now_ms)
 {
-    const char *paths[] = { [DISK_OF_WORK] = g->settings->work_dir, [DISK_OF_ENGINE] = g->engine_directory };
-    bool has_moved = !*g->engine_directory;
-    for (int disk = 0; disk < GUARDED_DISKS; disk++) {
-        has_moved |= llabs(spaces[disk].free_bytes - g->baseline_free_bytes[disk]) >= BASELINE_BYTES;
-
-        /* Another survey of the same shortage would find no other culprit. */
-        struct stat st;
-        if (!is_short(g, disk, spaces[disk]) || stat(paths[disk], &st) != 0) continue;
-        bool is_same = llabs(spaces[disk].free_bytes - g->surveyed_free_bytes[disk]) < MEGABYTE;
-        if (is_same && now_ms - g->surveyed_ms < BASELINE_PAUSE_MS) continue;
-        if (now_ms - g->surveyed_ms < SHORTAGE_PAUSE_MS + chore_pause_ms(&g->chore, SHORTAGE_CORE_PARTS)) return;
-
-        g->surveyed_free_bytes[disk] = spaces[disk].free_bytes;
-        g->purpose = FOR_SHORTAGE;
-        g->short_device = st.st_dev;
-        chore_start(&g->chore, survey, g);
-        return;
+    if (is_short(d, space)) {
+        d->short_ms = now_ms;
+        if (d->state == DISK_AMPLE) d->state = DISK_NEWLY_SHORT;
+    } else if (now_ms - d->short_ms >= CALM_MS) {
+        d->state = DISK_AMPLE;
     }
+    if (d->state == DISK_AMPLE && space.reserve_bytes) d->ample_at = time(NULL);
+}
 
-    if (!has_moved || now_ms - g->baseline_ms < BASELINE_PAUSE_MS + chore_pause_ms(&g->chore, BASELINE_CORE_PARTS))
-        return;
-    for (int disk = 0; disk < GUARDED_DISKS; disk++) g->baseline_free_bytes[disk] = spaces[disk].free_bytes;
+static void begin_count(struct guarded_disk *d, const char *path, dev_t device, int64_t reserve_bytes)
+{
+    growth_survey_release(&d->count.survey);
+    free(d->count.stopped_job);
+    d->count = (struct growth_count){ .path = path,
+                                      .device = device,
+                                      .since = d->ample_at ? d->ample_at : time(NULL) - UNWATCHED_SECS,
+                                      .free_bytes = reserve_bytes,
+                                      .left_bytes = reserve_bytes };
+}
+
+static bool needs_survey(const struct reserve_guard *g, const struct guarded_disk *d, int64_t free_bytes,
+                         int64_t now_ms)
+{
+    if (d->state == DISK_AMPLE) return false;
+    if (d->state == DISK_NEWLY_SHORT) return true;
+
+    /* Another survey of the same shortage would find no other culprit. */
+    int64_t pause_ms = now_ms - d->surveyed_ms;
+    if (llabs(free_bytes - d->surveyed_free_bytes) < MEGABYTE && pause_ms < BASELINE_PAUSE_MS) return false;
+
+    /* Only the second survey measures the growth, so it does not wait for its share of a core. */
+    if (d->state == DISK_SURVEYED_ONCE) return pause_ms >= SHORTAGE_PAUSE_MS;
+    return pause_ms >= SHORTAGE_PAUSE_MS + chore_pause_ms(&g->chore, SHORTAGE_CORE_PARTS);
+}
+
+static void start_survey_if_due(struct reserve_guard *g, int disk, struct disk_space space, int64_t now_ms)
+{
+    struct guarded_disk *d = &g->disks[disk];
+    if (g->chore.is_running || !needs_survey(g, d, space.free_bytes, now_ms)) return;
+
+    if (d->state == DISK_NEWLY_SHORT) {
+        const char *path = disk == DISK_OF_WORK ? g->settings->work_dir : g->engine_directory;
+        struct stat st;
+        if (stat(path, &st) != 0) return;
+        begin_count(d, path, st.st_dev, space.reserve_bytes);
+    }
+    d->state = d->state == DISK_NEWLY_SHORT ? DISK_SURVEYED_ONCE : DISK_SHORT;
+    d->surveyed_free_bytes = space.free_bytes;
+    g->short_disk = d;
+    chore_start(&g->chore, survey_shortage, g);
+}
+
+static void start_baseline_if_due(struct reserve_guard *g, const struct disk_space *spaces, int64_t now_ms)
+{
+    if (g->chore.is_running) return;
+    if (now_ms - g->baseline_ms < BASELINE_PAUSE_MS + chore_pause_ms(&g->chore, BASELINE_CORE_PARTS)) return;
+
+    bool has_moved = !*g->engine_directory;
+    for (int disk = 0; disk < GUARDED_DISKS; disk++)
+        has_moved |= llabs(spaces[disk].free_bytes - g->disks[disk].baseline_free_bytes) >= BASELINE_BYTES;
+    if (!has_moved) return;
+
+    for (int disk = 0; disk < GUARDED_DISKS; disk++) g->disks[disk].baseline_free_bytes = spaces[disk].free_bytes;
     g->baseline_ms = now_ms;
-    g->purpose = FOR_BASELINE;
-    chore_start(&g->chore, survey, g);
+    g->short_disk = NULL;
+    chore_start(&g->chore, survey_baseline, g);
 }
 
 bool reserve_guard_tick(struct reserve_guard *g, int64_t now_ms)
 {
+    /* A disk that has both directories is guarded once. */
+    struct disk_space spaces[GUARDED_DISKS] = { [DISK_OF_WORK] = disk_space_of(g->settings->work_dir) };
+    if (g->engine_has_own_disk) spaces[DISK_OF_ENGINE] = disk_space_of(g->engine_directory);
+    for (int disk = 0; disk < GUARDED_DISKS; disk++) observe(&g->disks[disk], spaces[disk], now_ms);
+
     bool has_stopped = collect(g, now_ms);
-    const struct disk_space spaces[] = {
-        [DISK_OF_WORK] = disk_space_of(g->settings->work_dir), [DISK_OF_ENGINE] = disk_space_of(g->engine_directory)
-    };
-    if (!g->chore.is_running) start_if_due(g, spaces, now_ms);
+    for (int disk = 0; disk < GUARDED_DISKS; disk++) start_survey_if_due(g, disk, spaces[disk], now_ms);
+    start_baseline_if_due(g, spaces, now_ms);
 
     if (now_ms - g->earlier_ms >= FORESIGHT_MS) {
-        for (int disk = 0; disk < GUARDED_DISKS; disk++) g->earlier_free_bytes[disk] = spaces[disk].free_bytes;
+        for (int disk = 0; disk < GUARDED_DISKS; disk++) g->disks[disk].earlier_free_bytes = spaces[disk].free_bytes;
         g->earlier_ms = now_ms;
     }
     return has_stopped;
