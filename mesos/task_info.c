@@ -8,8 +8,6 @@
 #include "mesos/proto.h"
 #include "mesos/task_names.h"
 
-#include "core/launch/output_status.h"
-#include "core/thrift/task_routes.h"
 #include "core/base/err.h"
 #include "core/launch/transfer_task.h"
 #include "core/launch/wall.h"
@@ -96,7 +94,7 @@ static struct str scratch_text(const struct launch_plan *plan, struct arena *a)
 static void set_labels(struct builder *b, const struct launch_task *lt)
 {
     const struct api_task_config *c = b->config;
-    Mesos__Labels *m = labels_new(6 + c->n_metadata, b->a);
+    Mesos__Labels *m = labels_new(5 + c->n_metadata, b->a);
     m->labels[m->n_labels++] = label(STR("org.apache.aurora.tier"), lt->tier, b->a);
 
     /* The images of releases that fail before they come to a job must not displace those that the job has run. */
@@ -107,7 +105,6 @@ static void set_labels(struct builder *b, const struct launch_task *lt)
     }
     if (lt->image.id.p) m->labels[m->n_labels++] = label(STR(LABEL_IMAGE_ID), lt->image.id, b->a);
     if (lt->pull == PULL_NEVER) m->labels[m->n_labels++] = label(STR(LABEL_NEVER_PULLS), STR("true"), b->a);
-    if (lt->volume && task_has_routes(c)) m->labels[m->n_labels++] = label(STR(LABEL_HAS_ROUTES), STR("true"), b->a);
     if (b->plan->n_scratch) m->labels[m->n_labels++] = label(STR(LABEL_SCRATCH), scratch_text(b->plan, b->a), b->a);
     for (uint32_t i = 0; i < c->n_metadata; i++) {
         struct str key = arena_strf(b->a, "org.apache.aurora.metadata.%.*s", STR_ARG(c->metadata[i].key));

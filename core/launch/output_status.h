@@ -9,8 +9,6 @@
 #include "core/base/buf.h"
 
 #define OUTPUT_STATUS_FILE "aurora-output.status"
-/* Of a task with a volume, which is then no database. */
-#define LABEL_HAS_ROUTES "org.apache.aurora.routes"
 
 enum {
     OUTPUT_STATUS_INTERVAL_SECS = 5,

@@ -35,16 +35,10 @@ static inline bool task_is_data_service(const struct api_task_config *task)
     return task_data_mb(task) > 0 && task->is_service;
 }
 
-/* The one definition of a *database*. An agent has no config, and knows these two facts from its checkpoints. */
-static inline bool counts_as_database(bool has_data, bool has_routes)
-{
-    return has_data && !has_routes;
-}
-
+/* The one definition of a *database*. */
 static inline bool task_is_database(const struct api_task_config *task)
 {
-    bool has_data = task_data_mb(task) > 0;
-    return counts_as_database(has_data, has_data && task_has_routes(task));
+    return task_data_mb(task) > 0 && !task_has_routes(task);
 }
 
 /* How full a volume of a positive size is, rounded down. It may be above 100. */
