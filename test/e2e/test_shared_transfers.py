@@ -134,6 +134,10 @@ class CopiesTest(DirectoryCase):
         self.load("--detach --shared @up", damaged)
         self.assertTrue((self.scope / "up/damaged").exists())
 
+        # A job that is stopped has no verdict to fail.
+        self.aurora("job stop @web")
+        self.load("@web/0", damaged)
+
     @extended
     @unittest.skipIf(IS_REAL, "it sets the work directory of mesos-local")
     def test_a_directory_is_deleted_without_room_for_a_sandbox(self):

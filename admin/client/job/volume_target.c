@@ -97,10 +97,10 @@ static enum status await_verdict(const struct transfer_watch *w, struct outcome_
 
 static enum status await_instance(const struct transfer_watch *w)
 {
-    /* Data may arrive before its job, or while that is stopped. Nothing has been started then. */
-    struct tasks active = { 0 };
-    enum status st = tasks_of_job(w->cluster, w->key, true, false, &client.arena, &active);
-    if (st || !active.n) return st;
+    /* Data may arrive before its job. For a job that is stopped, the verdict itself follows from the record. */
+    const struct api_job_status_result *status;
+    enum status st = job_status_find(w->cluster, w->key->job, &client.arena, &status);
+    if (st || !status) return st;
 
     return await_verdict(w, (struct outcome_question){ .job = &w->key->job, .instance = w->key->instances });
 }
