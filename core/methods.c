@@ -63,7 +63,7 @@ static const struct method own_methods[API_METHODS] = {
           .optional = "role environment", .run = cmd_list_secrets),
     /* AuroraSchedulerManager */
     WRITES(APPLY_JOB, .grant = BY_DEPLOY, .job = "request.description.key", .checks_arguments = true,
-           .checks_in_steps = true, .run = cmd_apply_job),
+           .checks_in_steps = true, .has_plan = true, .run = cmd_apply_job),
     REMOVES(REVERT_JOB, .grant = BY_DEPLOY, .job = "job", .optional = "version evenIfBlocked", .checks_in_steps = true,
             .run = cmd_revert_job),
     REMOVES(SCALE_JOB, .grant = BY_DEPLOY, .job = "job", .has_plan = true, .run = cmd_scale_job),

@@ -3,6 +3,7 @@
 #include "core/cron/schedule.h"
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
+#include "core/deploy/harms.h"
 #include "core/replace/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
@@ -439,39 +440,51 @@ static void preview_surge(const struct deployment *d, struct command *c)
     if (change.extras && !d->under_way) surge_preview(c, change);
 }
 
-void deployment_apply(struct command *c, const struct api_deploy_request *request, struct change_terms terms)
+/* Executes it, and responds as applyJob does. */
+static void apply(struct command *c, const struct deployment *d)
 {
-    struct deployment d;
-    if (!deployment_init(&d, c, request, terms)) return;
-    assert(d.job);
+    assert(d->job);
 
     /* The result is set first, because a large creation responds in a later step. */
     struct api_apply_job_result *result = ARENA_NEW(c->a, struct api_apply_job_result);
-    *result = (struct api_apply_job_result){ .key = d.job->key, .has_action = true, .action = d.action };
-    if (d.is_in_place) THRIFT_SET(result, in_place, true);
-    struct str_list urls = features_urls(c->s, d.job->task_config, c->a);
+    *result = (struct api_apply_job_result){ .key = d->job->key, .has_action = true, .action = d->action };
+    if (d->is_in_place) THRIFT_SET(result, in_place, true);
+    struct str_list urls = features_urls(c->s, d->job->task_config, c->a);
     if (urls.n) THRIFT_SET(result, urls, urls.v);
     result->n_urls = urls.n;
     command_result(c)->apply_job_result = result;
-    result->update = deployment_execute(&d, c);
+    result->update = deployment_execute(d, c);
 
     if (c->response->response_code != API_RESPONSE_CODE_OK) {
         c->response->result = NULL;
     } else {
-        if (terms.reverts_to) command_note(c, request->message.p);
+        if (d->update.terms.reverts_to) command_note(c, d->request->message.p);
         if (c->is_dry)
-            preview_surge(&d, c);
-        else if (d.action == API_DEPLOY_ACTION_NONE && request->source)
-            version_set_source(c->s, d.job->key, request->source);
+            preview_surge(d, c);
+        else if (d->action == API_DEPLOY_ACTION_NONE && d->request->source)
+            version_set_source(c->s, d->job->key, d->request->source);
     }
+}
+
+void deployment_apply(struct command *c, const struct api_deploy_request *request, struct change_terms terms)
+{
+    struct deployment d;
+    if (!deployment_init(&d, c, request, terms)) return;
+    apply(c, &d);
     deployment_release(&d);
 }
 
 void cmd_apply_job(struct command *c)
 {
-    const struct api_deploy_request *request = ((const struct api_apply_job_args *)c->args)->request;
-    if (!kept_paths_are_known(c, request)) return;
-    deployment_apply(c, request, (struct change_terms){ 0 });
+    struct deployment d;
+    const struct api_apply_job_args *args = c->args;
+    if (!kept_paths_are_known(c, args->request)) return;
+    if (!deployment_init(&d, c, args->request, (struct change_terms){ 0 })) return;
+
+    struct call_plan plan = plan_begin(c, c->a);
+    plan_harms_of_file(c, &plan, &d);
+    if (plan_settle(c, &plan)) apply(c, &d);
+    deployment_release(&d);
     if (c->response->response_code != API_RESPONSE_CODE_OK || c->deferred || c->is_dry) return;
 
     /* Other jobs show a missing secret as soon as their tasks wait for it. A cron job would only at its next run. */

@@ -1,6 +1,7 @@
 /* planJob: what applyJob would do, and whether the cluster has the quota and the capacity for it. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
+#include "core/deploy/harms.h"
 #include "core/replace/replace.h"
 #include "core/jobs/kept_paths.h"
 #include "core/jobs/surge_preview.h"
@@ -203,6 +204,14 @@ static void warn_of_volume_limit(const struct deployment *d, struct command *c)
          command_count(c, needed, "new volume"), stored, LIMIT_VOLUMES);
 }
 
+/* The plan of applyJob, with the digest to which that call can be bound. */
+static void show_harms(const struct deployment *d, struct command *c)
+{
+    struct call_plan harms = { .arena = c->a, .is_shown = true };
+    plan_harms_of_file(c, &harms, d);
+    (void)plan_settle(c, &harms);
+}
+
 static void preview_extras(struct command *c, const struct api_plan_job_result *plan, bool is_default)
 {
     /* The job may have changed since the diff, so look its tasks up again. */
@@ -285,6 +294,7 @@ void cmd_plan_job(struct command *c)
     add_diffs(&d, c, plan);
     warn_of_another_run(&d, c);
     if (!plan->rejection.p) warn_of_volume_limit(&d, c);
+    show_harms(&d, c);
 
     /* The job may change while the agents are examined. The revision must be that of the diff. */
     command_fix_revision(c);

@@ -5,6 +5,7 @@
  * (core/placement/assign/spread.c), but cannot know which of them will be available. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
+#include "core/deploy/harms.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/per_agent_jobs.h"
@@ -13,9 +14,6 @@
 #include "core/store/volume_records.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/job_key.h"
-#include "core/thrift/task_data.h"
-#include "core/thrift/task_routes.h"
-#include "core/volumes/volume_use.h"
 
 #include <assert.h>
 
@@ -38,34 +36,6 @@ static struct resizing resizing_of(struct sched *s, struct task_list present, in
      * takes over the extra instances that have the new numbers. */
     r.needs_update = r.n_added && (r.removed.n || store_job(s->store, task_job(present.v[0]))->n_extra);
     return r;
-}
-
-/* A volume counts as having files until its agent has reported otherwise. */
-static bool instance_has_files(const struct sched *s, const struct api_job_key *job, int32_t instance)
-{
-    const struct api_persistent_volume *v = store_instance_volume(s->store, job, instance);
-    return v && v->state != API_VOLUME_STATE_CREATING && !volume_lacks_files(s, v, STR("/"));
-}
-
-/* It is a harm if visitors would reach a new, empty volume beside one with files. */
-static void plan_empty_volumes(struct command *c, struct call_plan *plan, const struct api_task_config *task,
-                               const int32_t *added, uint32_t n_added, int32_t count)
-{
-    if (!task || !task_data_mb(task) || !task_routes(task, c->a).n) return;
-
-    bool has_files = false;
-    for (int32_t id = 0; id < count && !has_files; id++) has_files = instance_has_files(c->s, task->job, id);
-    if (!has_files) return;
-
-    int32_t *empty = ARENA_ARRAY(c->a, int32_t, n_added);
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < n_added; i++)
-        if (!instance_has_files(c->s, task->job, added[i])) empty[n++] = added[i];
-    if (!n) return;
-
-    plan_add(plan, API_PLAN_STEP_KIND_HARM,
-             "Visitors would reach an empty volume on %s, since each instance has its own. Only \"storage\" is shared.",
-             plan_instances(plan, empty, n));
 }
 
 static void plan_resizing(struct command *c, struct call_plan *plan, const struct api_job_record *record,

@@ -296,6 +296,34 @@ class WarningTest(GrowthCase):
         wait_until(lambda: not self.c.tasks(statuses=["KILLING"]), 60)
         self.run_client("job scale KEY 2")
 
+    @unittest.skipIf(IS_REAL, "its agents are simulated")
+    def test_a_file_asks_before_visitors_reach_an_empty_volume(self):
+        self.c = self.enterContext(Cluster(flags=FLAGS, simulate=True))
+
+        def site(name, instances):
+            routes = [{"host": f"{name}.test", "certificate": "none"}]
+            return database(1, job=f"www-data/prod/{name}", instances=instances, ports=["http"], routes=routes)
+
+        def several(instances):
+            return {"jobs": [site("first", instances), site("second", instances), site("small", 1)]}
+
+        def application(instances):
+            return {"application": "www-data/prod/app", "jobs": [site("released", instances)]}
+
+        for make, name in (lambda n: site("alone", n), "alone"), (several, "first"), (application, "released"):
+            self.run_client("job run", make(1))
+            before = len(self.volumes())
+            harm = f"Visitors of www-data/prod/{name} would reach an empty volume on instance 1"
+            self.assertIn(f"Needs consent: {harm}", self.run_client("job plan", make(2)))
+            self.assertIn(harm, self.run_client("job run", make(2), status=4))
+            self.run_client("job run --keep-instances", make(2))
+            self.assertEqual(len(self.volumes()), before)
+            self.run_client("job run --yes", make(2))
+            self.assertNotIn("Visitors", self.run_client("job run", make(2)))
+
+        # No volume of a new job has files.
+        self.run_client("job run", site("new", 2))
+
     @extended
     def test_a_drain_and_a_deletion_name_what_they_affect(self):
         self.c = self.enterContext(Cluster(flags=FLAGS))

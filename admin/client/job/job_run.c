@@ -13,6 +13,7 @@
 #include "core/thrift/availability_options.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
+#include "core/thrift/task_data.h"
 
 #include <stdio.h>
 
@@ -44,6 +45,7 @@ static const struct option plan_verb_options[] = {
 static const struct option run_options[] = {
     GROUP(file_options),
     VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; 'aurora job history' shows it"),
+    GROUP(consent_options),
     GROUP(blocked_options),
     GROUP(full_watch_options),
     GROUP(rollout_options),
@@ -212,6 +214,7 @@ static void print_plan(const struct set_job *j)
         print_field_changes(diff->fields, diff->n_fields);
     }
 
+    plan_print_steps(j->harms);
     print_urls(p->urls, p->n_urls);
     print_placement(p);
     if (p->extra)
@@ -330,6 +333,43 @@ const struct verb job_plan = {
     .run = plan,
 };
 
+/* ---- consent ---- */
+
+/* Only such a job can have a harm (core/deploy/harms.h), so no other waits for a plan or is bound to one. */
+static bool may_have_harm(const struct set_job *j)
+{
+    const struct api_job_configuration *job = j->request.description;
+    return job->instance_count > 1 && task_data_mb(job->task_config) && task_has_routes(job->task_config);
+}
+
+/* Asks about all jobs before the first is deployed. They must have their plans. */
+static enum status obtain_consent_for_jobs(const struct job_set *set)
+{
+    for (struct set_job *j = set->v; j < set->v + set->n; j++) {
+        if (!may_have_harm(j) || !j->harms || j->plan->rejection.p) continue;
+        enum status st = consent_obtain(j->harms, API_METHOD_APPLY_JOB, "No job was deployed.");
+        if (st) return st;
+        j->consent = j->harms->consent;
+    }
+    return STATUS_OK;
+}
+
+/* A release without a harm is not bound to its plan, which changes whenever another release begins or ends. */
+static enum status obtain_consent_for_release(const struct job_set *set)
+{
+    bool has_harm = false;
+    for (const struct set_job *j = set->v; j < set->v + set->n; j++) has_harm |= j->harms && j->harms->n_steps;
+    if (!has_harm) return STATUS_OK;
+
+    struct api_response *r;
+    struct api_plan_release_args args = { set->release };
+    enum status st = rpc_ask(set->v->cluster, API_METHOD_PLAN_RELEASE, &args, RPC_REPEAT, &client.arena, &r);
+
+    /* A request that only finds its own release has no plan. */
+    if (st || !r->plan) return st;
+    return consent_obtain(r->plan, API_METHOD_START_RELEASE, "No job was deployed.");
+}
+
 /* ---- run ---- */
 
 static enum status deploy(struct set_job *j, struct deployed_job *ret)
@@ -337,6 +377,7 @@ static enum status deploy(struct set_job *j, struct deployed_job *ret)
     struct api_response *r;
     struct api_apply_job_args args = { &j->request };
     if (client.even_if_blocked) THRIFT_SET(&j->request, even_if_blocked, true);
+    rpc_bind_to_plan(API_METHOD_APPLY_JOB, j->consent);
 
     /* The job may have been scaled while those before it were deployed. */
     enum status st = o.keep_instances ? keep_size(j) : STATUS_OK;
@@ -360,10 +401,17 @@ static enum status deploy(struct set_job *j, struct deployed_job *ret)
     return st;
 }
 
-static enum status deploy_alone(struct set_job *j)
+static enum status deploy_alone(struct job_set *set)
 {
+    if (may_have_harm(set->v)) {
+        enum status st = job_set_plan(set, !client.detaches);
+        if (!st) st = obtain_consent_for_jobs(set);
+        if (st) return st;
+        rpc_skip_warnings(); /* applyJob would repeat them */
+    }
+
     struct deployed_job deployed = { 0 };
-    enum status st = deploy(j, &deployed);
+    enum status st = deploy(set->v, &deployed);
     if (!st) st = last_look(&deployed, 1, true);
     if (deployed.result.json.len) print_buf(&deployed.result.json);
     return st;
@@ -468,7 +516,8 @@ static enum status run_release(struct job_set *set)
     const struct api_release_result *started;
     struct api_start_release_args args = { set->release };
     if (o.force) set->release->call_id = client_random_id();
-    st = release_call(set->v->cluster, API_METHOD_START_RELEASE, &args, RPC_REPEAT, &started);
+    st = obtain_consent_for_release(set);
+    if (!st) st = release_call(set->v->cluster, API_METHOD_START_RELEASE, &args, RPC_REPEAT, &started);
     if (st == STATUS_REFUSED) return fail(st, "No job was deployed.");
     return st ? st : release_follow(set->v->cluster, started, GOAL_SUCCESS);
 }
@@ -479,13 +528,15 @@ static enum status run(void)
     enum status st = read_jobs(&set);
     if (st) return st;
     if (set.release) return run_release(&set);
-    if (set.n == 1) return deploy_alone(set.v);
+    if (set.n == 1) return deploy_alone(&set);
 
     st = job_set_plan(&set, !client.detaches);
     if (!st) st = job_set_report_rejections(&set);
     if (st) return fail(st, "No job was deployed.");
     warn_of_shortages(&set);
     rollout_warn_of_lost_order(set.n);
+    st = obtain_consent_for_jobs(&set);
+    if (st) return st;
 
     struct buf json = { 0 };
     buf_addc(&json, '[');

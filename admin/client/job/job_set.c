@@ -183,6 +183,7 @@ static enum status ask_for_plan(const struct job_set *set, struct set_job *j, st
     st = rpc_check(r);
     if (st) return st;
     j->plan = ARENA_NEW(&client.arena, struct api_plan_job_result);
+    j->harms = r->plan;
     j->warnings = rpc_messages(r, &client.arena);
     return rpc_result(r, &api_plan_job_result_desc, j->plan);
 }

@@ -10,6 +10,8 @@ struct set_job {
     struct cluster *cluster;
     struct api_deploy_request request;
     struct api_plan_job_result *plan;    /* after job_set_plan(); an invalid job's has only a rejection */
+    const struct api_plan *harms;        /* the same; NULL: the scheduler does not say */
+    struct str consent;                  /* the digest of the harms to which the user has agreed; may be unset */
     struct str warnings;                 /* of the plan, one per line; may be empty */
     struct api_quota_claim *quota_taken; /* for the next plan of its role; NULL: the job does not change it */
 };

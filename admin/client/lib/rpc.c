@@ -244,6 +244,7 @@ void rpc_bind_to_plan(enum api_method method, struct str consent)
     for (uint32_t i = 0; i < consent.n; i++) buf_addf(&path, "%%%02X", (unsigned char)consent.p[i]);
     bound.method = method;
     bound.path = buf_take(&path, &client.arena).p;
+    if (!consent.p) bound.path = NULL;
 }
 
 /* Sends the request until it has a response. On /api/v1 and with RPC_IF_KNOWN, *ret is NULL if the scheduler lacks the

@@ -51,8 +51,11 @@ export interface ExportedJob extends JobResponse {
 }
 
 async function callAboutJob<Result>(method: string, args: object): Promise<Result & JobResponse> {
-    const { result, revision, details } = await callFull(method, args);
+    const { result, revision, details, plan } = await callFull(method, args);
     const warnings = details.map((detail: { message: string }) => detail.message);
+
+    // The plan of a job's file has only harms.
+    for (const harm of plan?.steps ?? []) warnings.push(harm.text);
     return { ...(Object.values(result)[0] as Result), revision, warnings };
 }
 

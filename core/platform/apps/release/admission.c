@@ -2,6 +2,7 @@
 #include "core/platform/apps/release/release_impl.h"
 
 #include "core/base/hash.h"
+#include "core/deploy/harms.h"
 #include "core/platform/apps/release/passwords.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/kept_paths.h"
@@ -220,6 +221,7 @@ static void try_job(struct command *c, struct admission *m, uint32_t at)
         (void)update_settings_ok(c, &d.update);
 
     note_deployment(c, m, job, &d);
+    plan_harms_of_file(c, &m->plan, &d);
     deployment_release(&d);
 }
 
