@@ -234,7 +234,7 @@ class Application(TaskClientTest):
         backups = {name: job["data"]["backup"] for name, job in self.jobs.items()}
         self.assertEqual({name: b.get("dump") or b["while"] for name, b in backups.items()},
                          {"db": "postgres", "maria": "mysql", "locked": "stopped", "other": "stopped",
-                          "mongo": "stopped", "client": "running", "cache": "stopped", "sqlite": "stopped"})
+                          "mongo": "stopped", "client": "running", "cache": "running", "sqlite": "stopped"})
         self.assertEqual(self.notes.count("gets no dump"), 2)
 
     def test_a_database_in_an_anonymous_volume(self):
@@ -462,12 +462,93 @@ class Application(TaskClientTest):
             (file,) = self.jobs["web"]["files"].values()
             self.assertEqual((file["mode"], "template" in file), ("755", is_secret))
 
-    def test_code_that_a_volume_brought_to_a_web_server_gets_a_note(self):
+    def test_only_a_volume_that_docker_would_not_fill_gets_a_note(self):
         shared = {"volumes": ["code:/var/www/html"]}
-        compose = {"services": {"php": {"image": "a"} | shared, "nginx": {"image": "nginx"} | shared}}
-        (self.dir / "compose.yaml").write_text(json.dumps(compose | {"volumes": {"code": None}}))
-        self.run_import()
-        self.assertIn("code starts empty, and hides the image's files", self.notes)
+        self.load(php=shared, nginx={"image": "nginx"} | shared)
+        self.assertNotRegex(self.notes + self.text, "empty|image's files")
+
+        long = {"type": "volume", "source": "b", "target": "/b", "volume": {"nocopy": True}}
+        self.load(web={"volumes": ["a:/a:nocopy", long]})
+        self.assertEqual(self.notes.count("always gets the files that the image has"), 2)
+
+    def data_paths(self, name):
+        data = self.jobs[name].get("data", {})
+        return [data["mount"]] if "mount" in data else list(data.get("mounts", {}).values()), data.get("scratch", [])
+
+    @in_ci
+    def test_a_job_with_data_names_each_volume_of_its_image(self):
+        home, html = "/var/lib/postgresql", "/var/www/html"
+        for image, fields, mounts, scratch in (
+            ("mongo:8", {}, ["/data/db"], ["/data/configdb"]),
+            ("mongo:8", {"volumes": ["a:/data"]}, ["/data"], []),
+            ("mongo:8", {"command": "mongod --configsvr"}, ["/data/db", "/data/configdb"], []),
+            ("mongo:8", {"tmpfs": ["/data/configdb"]}, ["/data/db"], []),
+            ("percona:8", {"volumes": ["a:/var/lib/mysql"]}, ["/var/lib/mysql"], ["/var/log/mysql"]),
+            ("pgvector/pgvector:pg17", {"volumes": [f"a:{home}/data"]}, [f"{home}/data"], []),
+            ("postgres:18", {"volumes": [f"a:{home}/18/docker"]}, [f"{home}/18/docker"], [home]),
+            ("postgres:17", {"volumes": ["a:/pg"], "environment": ["PGDATA=/pg"]}, ["/pg"], [f"{home}/data"]),
+            ("postgres:17", {"volumes": ["a:/dumps"], "environment": [f"PGDATA={home}/data/a"]},
+             ["/dumps", f"{home}/data"], []),
+            ("postgres:17", {"volumes": ["a:/dumps"], "command": "sh /loop"}, ["/dumps"], [f"{home}/data"]),
+            ("redis:7", {"volumes": ["a:/logs"]}, ["/logs", "/data"], []),
+            ("redis:7", {}, [], []),
+            ("bitnami/redis", {"volumes": ["a:/bitnami"]}, ["/bitnami"], []),
+            ("influxdb:2", {"volumes": ["a:/var/lib/influxdb2"]}, ["/var/lib/influxdb2", "/etc/influxdb2"], []),
+            ("influxdb:1.8", {"volumes": ["a:/var/lib/influxdb"]}, ["/var/lib/influxdb"], []),
+            ("wordpress", {"volumes": [f"a:{html}"]}, [html], []),
+            ("wordpress", {"volumes": [f"a:{html}/wp-content"]}, [f"{html}/wp-content"], [html]),
+            ("a", {"volumes": ["a:/app/uploads", "/app", "/app/uploads/tmp"]}, ["/app/uploads"], ["/app"]),
+        ):
+            with self.subTest(image=image, **fields):
+                self.load(it={"image": image} | fields)
+                self.assertEqual(self.data_paths("it"), (mounts, scratch))
+                self.assertEqual(re.findall(r"writes to (\S+) are lost", self.notes),
+                                 [path for path in scratch if path in (html, "/app")])
+
+    def test_a_built_image_has_the_volumes_of_its_base(self):
+        (self.dir / "Dockerfile").write_text("FROM wordpress:6\n")
+        self.load(web={"build": ".", "volumes": ["a:/logs"]})
+        self.assertEqual(self.data_paths("web"), (["/logs", "/var/www/html"], []))
+
+    def test_a_volume_of_an_image_without_data_gets_a_note(self):
+        self.load(blog={"image": "ghost:5"})
+        self.assertIn("writes to /var/lib/ghost/content are lost at each restart", self.notes)
+
+    def test_only_a_redis_that_may_have_a_log_is_stopped_for_its_backup(self):
+        with_file = {"command": "redis-server /r.conf", "volumes": ["a:/data", "./conf:/r.conf:ro"]}
+        for fields, conf, expected in (
+            ({}, "", "running"),
+            ({"image": "valkey/valkey:8", "command": ["--save", "60", "1", "--appendonly", "no"]}, "", "running"),
+            (with_file, 'appendonly no\nappendfilename "appendonly.aof"\n', "running"),
+            (with_file, "appendonly yes\n", "stopped"),
+            ({"command": ["redis-server", "--appendonly", "yes"]}, "", "stopped"),
+            ({"image": "valkey/valkey", "environment": ["VALKEY_EXTRA_FLAGS=--appendonly yes"]}, "", "stopped"),
+            ({"command": "redis-server /data/redis.conf"}, "", "stopped"),
+            ({"image": "bitnami/redis"}, "", "stopped"),
+        ):
+            self.load(conf=conf, cache={"image": "redis:7", "volumes": ["a:/data"]} | fields)
+            self.assertEqual(self.jobs["cache"]["data"]["backup"]["while"], expected, fields)
+
+    def test_a_port_that_only_the_images_know_gets_a_note(self):
+        note = "other jobs can call only its listed ports"
+        self.load(app={"ports": ["1935:1935"]}, db=DB)
+        self.assertRegex(self.notes, f'{note}.*"ports"\n')
+        self.load(app={"ports": ["1935:1935"]})
+        self.assertNotIn(note, self.notes)
+
+        # The port of a route is a part of the result.
+        self.load(f"--host=app:9000={HOST}", app={}, worker={"depends_on": ["app"]})
+        self.assertNotIn("does not name", self.notes)
+        self.assertIn(note, self.notes)
+
+    def test_the_notes_on_a_shared_directory_agree_with_the_jobs(self):
+        self.load(web={"volumes": ["./files:/files", "/files/tmp"]}, worker={"volumes": ["./files:/files"]},
+                  cache={"image": "redis:7", "volumes": ["./files/redis:/data"]})
+        self.assertEqual(self.jobs["web"]["storage"], {"site-files": "/files"})
+        self.assertEqual(re.findall(r"the data in (\S+) is no longer shared", self.notes), ["/data"])
+        self.assertIn('/files is in "storage", but cache has its own volume at /data, in place of ./files/redis',
+                      self.notes)
+        self.assertIn("writes to /files/tmp go to the mount at /files", self.notes)
 
     def test_a_key_gives_the_same_jobs(self):
         self.dir /= "site"

@@ -683,14 +683,21 @@ class Data(Case):
         innermost = max((path for path in paths if contains(path, mount.target)), key=len, default="")
         losses = " ".join(re.findall(rf"(?m)^\w+:\d+: (?:writes to|the data in) {mount.target} ([^:]*)", self.notes))
         if f" {mount.target} is not mounted: " in self.notes:
-            losses += " lost"
+            losses += " is not mounted, and so lost"
         if name := self.shared_name(jobs, mount):
             self.assertLessEqual({o.source for o in others if self.shared_name(jobs, o) == name}, {mount.source})
             others = [o for o in others if self.shared_name(jobs, o) != name]
         is_shared = any(contains(mount.source, o.source) or contains(o.source, mount.source) for o in others)
 
-        if paths.get(innermost) != "data" and not name:
+        if mount.target in data.get("scratch", []):
             self.assertRegex(losses, "lost", mount)
+        elif paths.get(innermost) != "data" and not name:
+            is_in_other_mount = innermost and " is not mounted" not in losses
+            expected = f"go to the mount at {innermost}( |$)|fail" if is_in_other_mount else "lost"
+            self.assertRegex(losses, expected, mount)
+        elif name and is_shared:
+            self.assertIn('is in "storage", but', losses, mount)
+            self.assertNotIn("no longer shared", losses, mount)
         elif is_shared or (mount.source and "instances" in job and not name):
             self.assertRegex(losses, "lost|no longer shared", mount)
         elif mount.source in ("./new", "./new/in"):  # they do not exist, so there is nothing to copy

@@ -124,6 +124,7 @@ void application_finish(struct project *p)
         keep_versions_apart(p, s);
         start_new_version_first(s);
         translate_backup(p, s);
+        note_closed_ports(p, s);
     }
     if (!p->status) escape_other_braces(p);
 }

@@ -3,13 +3,6 @@
 #include "core/launch/sandbox.h"
 
 #include <ctype.h>
-#include <stdlib.h>
-
-#define POSTGRES_HOME "/var/lib/postgresql"
-#define MYSQL_HOME "/var/lib/mysql"
-
-/* Before this version, the image has a VOLUME at POSTGRES_HOME/data. */
-enum { POSTGRES_WITH_VOLUME_AT_HOME = 18 };
 
 /* ---------------- databases ---------------- */
 
@@ -28,6 +21,17 @@ static bool runs_client(const struct service *s)
 bool service_is_sql_client(const struct service *s)
 {
     return service_has_image(s, "postgres mysql mariadb") && runs_client(s);
+}
+
+bool service_is_database_client(const struct service *s)
+{
+    return (service_has_image(s, "postgis pgvector timescaledb mongo") && runs_client(s)) || service_is_sql_client(s);
+}
+
+bool image_has_own_layout(struct str image)
+{
+    const char *text = arena_str(&client.arena, image).p;
+    return strstr(text, "bitnami") || strstr(text, "linuxserver/");
 }
 
 /* The preset of `dump` for the service, or NULL. */
@@ -53,7 +57,7 @@ static bool lacks_root_password(const struct service *s)
 static const char *dump_obstacle(const struct service *s)
 {
     const char *image = item_find(item_find(s->job, STR("docker")), STR("image"))->text.p;
-    if (strstr(image, "bitnami") || strstr(image, "linuxserver/") || strstr(image, "supabase/"))
+    if (image_has_own_layout(str_c(image)) || strstr(image, "supabase/"))
         return "its image differs from the official one";
     if (service_has_image(s, "timescaledb")) return "TimescaleDB needs further steps to load one";
 
@@ -82,22 +86,21 @@ static bool has_pgdata(const struct service *s)
 
 /* Earlier imports have mounted these official images exactly at their VOLUME. With a mount further up, the same project
  * would no longer find the files that it has there. */
-static struct str official_volume_path(const struct service *s, struct str tag)
+static struct str official_volume_path(const struct service *s, struct str image)
 {
-    if (str_has_prefix(tag, "docker.io/")) (void)str_cut(&tag, '/');
-    if (str_has_prefix(tag, "library/")) (void)str_cut(&tag, '/');
-    struct str name = str_cut(&tag, ':');
+    struct str rest = image;
+    if (str_has_prefix(rest, "docker.io/")) (void)str_cut(&rest, '/');
+    if (str_has_prefix(rest, "library/")) (void)str_cut(&rest, '/');
+    struct str name = str_cut(&rest, ':');
     if (is_listed(name, "mysql mariadb")) return STR(MYSQL_HOME);
     if (!is_listed(name, "postgres postgis/postgis") || has_pgdata(s)) return (struct str){ 0 };
-
-    long version = strtol(tag.p, NULL, 10);
-    return version && version < POSTGRES_WITH_VOLUME_AT_HOME ? STR(POSTGRES_HOME "/data") : STR(POSTGRES_HOME);
+    return str_c(postgres_volume_path(image));
 }
 
 /* Any version's VOLUME is at or below these paths, and so lies on a mount there. */
 static struct str variant_volume_path(const struct service *s, struct str image)
 {
-    if (strstr(image.p, "bitnami") || strstr(image.p, "linuxserver/") || has_pgdata(s)) return (struct str){ 0 };
+    if (image_has_own_layout(image) || has_pgdata(s)) return (struct str){ 0 };
     if (service_has_image(s, "postgres postgis pgvector timescaledb")) return STR(POSTGRES_HOME);
     if (service_has_image(s, "timescaledb-ha")) return STR("/home/postgres/pgdata");
     if (service_has_image(s, "mysql mariadb")) return STR(MYSQL_HOME);
@@ -122,6 +125,13 @@ bool mount_has_database(struct str target, struct str path)
     /* PostgreSQL uses only `data`, or a directory named after its version. Other mounts there have backups or keys. */
     if (!str_has_prefix(target, POSTGRES_HOME "/")) return false;
     return paths_overlap(target, STR(POSTGRES_HOME "/data")) || isdigit((unsigned char)target.p[path.n + 1]);
+}
+
+bool has_database_files(const struct service *s, struct str target)
+{
+    struct str own = service_variable(s, "PGDATA");
+    if (own.n) return paths_overlap(target, own);
+    return mount_has_database(target, STR(POSTGRES_HOME)) || paths_overlap(target, STR(MYSQL_HOME));
 }
 
 /* ---------------- the field ---------------- */
@@ -157,19 +167,15 @@ static bool uses_database(const struct project *p, const struct service *s)
     return false;
 }
 
-static bool has_database_files(const struct service *s, const struct mount *m)
-{
-    struct str own = service_variable(s, "PGDATA");
-    if (own.n) return paths_overlap(m->target, own);
-    return mount_has_database(m->target, STR(POSTGRES_HOME)) || paths_overlap(m->target, STR(MYSQL_HOME));
-}
-
 static bool can_copy_while_running(const struct project *p, const struct service *s)
 {
     if (service_has_image(s, "caddy nginx")) return true;
+
+    /* Redis replaces its snapshot in one step. */
+    if (redis_files_of(s) == REDIS_SNAPSHOTS) return true;
     if (service_is_backend(s) && !runs_client(s)) return false;
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
-        if (has_database_files(s, m) && (!runs_client(s) || m->fate == FATE_DATA)) return false;
+        if (has_database_files(s, m->target) && (!runs_client(s) || m->fate == FATE_DATA)) return false;
 
     /* A backup copies SQLite's files through SQLite. */
     if (has_sqlite(s)) return true;
@@ -202,7 +208,7 @@ static void note_other_mounts(struct project *p, const struct service *s)
         if (m->fate == FATE_AGENT_PATH) note_add(p, m->at, "%s gets no backup: it is the agent's", m->source.p);
         if (m->fate != FATE_STORAGE || s->is_batch) continue;
 
-        if (database_kind(s) && has_database_files(s, m))
+        if (database_kind(s) && has_database_files(s, m->target))
             note_action(p, m->at, "remove %s from the other services: a shared database gets no safe backup",
                         m->source.p);
     }
@@ -212,7 +218,7 @@ static void check_pgdata(struct project *p, const struct service *s)
 {
     if (!database_kind(s) || !service_variable(s, "PGDATA").n) return;
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
-        if (m->fate != FATE_DROPPED && has_database_files(s, m)) return;
+        if (m->fate != FATE_DROPPED && has_database_files(s, m->target)) return;
     note_action(p, s->from, "mount \"data\" at PGDATA, or each restart loses the database");
 }
 

@@ -7,6 +7,30 @@
 #include <assert.h>
 #include <unistd.h>
 
+/* The innermost mount of the job around this one, or NULL. */
+static const struct mount *mount_around(const struct service *s, const struct mount *m)
+{
+    const struct mount *found = NULL;
+    for (const struct mount *o = s->mounts; o < s->mounts + s->n_mounts; o++) {
+        if (o->fate == FATE_DROPPED || o->fate == FATE_FILES || !path_lies_within(m->target, o->target)) continue;
+        if (!found || o->target.n > found->target.n) found = o;
+    }
+    return found;
+}
+
+/* What the finished job does with the writes at the path of a mount that it lacks. */
+static const char *fate_of_writes(const struct service *s, const struct mount *m)
+{
+    EACH_ITEM (path, item_find(item_find(s->job, STR("data")), STR("scratch")))
+        if (str_eq(path->text, m->target)) return "are lost at each restart, as in all of \"data.scratch\"";
+
+    const struct mount *outer = mount_around(s, m);
+    if (!outer) return item_is_true(item_find(s->from, STR("read_only"))) ? "fail" : "are lost at each restart";
+    if (outer->fate == FATE_TMPFS) return "are lost at each restart";
+    if (outer->is_read_only && outer->fate != FATE_DATA) return "fail";
+    return textf("go to the mount at %s", outer->target.p);
+}
+
 static void note_dropped(struct project *p, const struct service *s, const struct mount *m)
 {
     assert(m->why);
@@ -14,10 +38,8 @@ static void note_dropped(struct project *p, const struct service *s, const struc
         note_action(p, m->at, "%s is not mounted: %s", m->target.p, m->why);
     else if (m->is_read_only)
         note_untranslated(p, m->at, "%s", m->why);
-    else if (item_is_true(item_find(s->from, STR("read_only"))))
-        note_ranked(p, NOTE_LOSS, m->at, "writes to %s fail: %s", m->target.p, m->why);
     else
-        note_ranked(p, NOTE_LOSS, m->at, "writes to %s are lost at each restart: %s", m->target.p, m->why);
+        note_ranked(p, NOTE_LOSS, m->at, "writes to %s %s: %s", m->target.p, fate_of_writes(s, m), m->why);
 }
 
 static void note_agent_path(struct project *p, const struct mount *m)
@@ -35,29 +57,17 @@ static void note_not_copied(struct project *p, const struct mount *m, const char
 
     /* A program cannot start without its settings. */
     if (str_has_prefix(m->source, ".") && str_has_prefix(m->target, "/etc/")) {
-        note_action(p, m->at,
-                    "the settings in %s are not copied, and %s starts empty; put them into the image or into "
-                    "\"files\", or use `aurora volume import`",
-                    m->source.p, m->target.p);
+        note_action(
+            p, m->at,
+            "the settings in %s are not copied, so %s has only those of the image; put them into the image or into "
+            "\"files\", or use `aurora volume import`",
+            m->source.p, m->target.p);
         return;
     }
 
     struct str source = m->source;
     if (m->device.p) source = strf("%s (%s)", m->source.p, m->device.p);
-    note_ranked(p, NOTE_LOSS, m->at, "the data in %s is not copied: %s is now %s, which starts empty", m->target.p,
-                source.p, successor);
-}
-
-static void note_storage(struct project *p, const struct service *s, const struct mount *m)
-{
-    note_not_copied(p, m, "a shared directory");
-
-    /* Docker fills a new volume from the first image that mounts it. That gives a web server a program's files. */
-    bool has_pages = m->kind == MOUNT_NAMED && !str_has_prefix(m->target, "/etc/") && !strstr(m->target.p, "certbot");
-    if (has_pages && service_has_image(s, "nginx caddy httpd"))
-        note_add(p, m->at,
-                 "%s starts empty, and hides the image's files; let the program copy its files there at each start",
-                 m->source.p);
+    note_ranked(p, NOTE_LOSS, m->at, "the data in %s is not copied: %s is now %s", m->target.p, source.p, successor);
 }
 
 static void note_fate(struct project *p, const struct service *s, const struct mount *m)
@@ -72,7 +82,7 @@ static void note_fate(struct project *p, const struct service *s, const struct m
             note_untranslated(p, m->at, "the read-only mount of %s: a job can write its own volume", m->source.p);
         break;
     case FATE_STORAGE:
-        note_storage(p, s, m);
+        note_not_copied(p, m, "a shared directory");
         break;
     case FATE_FILES:
         /* Programs only read their settings and scripts in these directories. */
@@ -99,39 +109,77 @@ static bool keeps_writes(const struct mount *m)
     return !m->is_read_only && (m->fate == FATE_DATA || m->fate == FATE_STORAGE || m->fate == FATE_AGENT_PATH);
 }
 
-/* Who saw the writes of this mount in Compose, or wrote what it read, and no longer does. NULL: no one. */
-static const char *find_sharer(const struct project *p, const struct service *s, const struct mount *m)
+/* A mount of some service, or of none. */
+struct sharer {
+    const struct service *service;
+    const struct mount *mount;
+};
+
+/* Who saw the writes of this mount in Compose, or wrote what it read, and no longer does. */
+static struct sharer find_sharer(const struct project *p, const struct service *s, const struct mount *m)
 {
-    if (!m->storage.n) return NULL;
     for (const struct service *other = p->services; other; other = other->next) {
         for (const struct mount *o = other->mounts; o < other->mounts + other->n_mounts; o++) {
             if (o == m || !o->storage.n || !paths_overlap(o->storage, m->storage)) continue;
             if (!keeps_writes(m) && !keeps_writes(o)) continue;
             if (m->fate == FATE_STORAGE && o->fate == FATE_STORAGE && str_eq(o->storage, m->storage)) continue;
-            if (other != s) return other->job_name.p;
 
             /* One task has one agent. */
-            if (m->fate != FATE_AGENT_PATH || o->fate != FATE_AGENT_PATH) return o->target.p;
+            if (other == s && m->fate == FATE_AGENT_PATH && o->fate == FATE_AGENT_PATH) continue;
+            return (struct sharer){ other, o };
         }
     }
+    return (struct sharer){ 0 };
+}
+
+/* Completes "the job ...". */
+static const char *result_of(const struct mount *m)
+{
+    static const char *const results[] = {
+        [FATE_DROPPED] = "has no mount",
+        [FATE_DATA] = "has its own volume",
+        [FATE_STORAGE] = "has another shared directory",
+        [FATE_FILES] = "has a read-only copy",
+        [FATE_AGENT_PATH] = "has a directory of its agent",
+        [FATE_TMPFS] = "has a tmpfs",
+    };
+    return results[m->fate];
+}
+
+/* Who no longer shares the files of a mount that is not in `storage`. NULL: no one. */
+static const char *name_of_sharer(const struct service *s, const struct mount *m, struct sharer sharer)
+{
+    if (sharer.service == s) return sharer.mount->target.p;
+    if (sharer.service) return sharer.service->job_name.p;
 
     bool has_replicas = item_find(s->job, STR("instances"))->kind != ITEM_NULL;
-    return has_replicas && m->fate != FATE_STORAGE && keeps_writes(m) ? "the other instances" : NULL;
+    return has_replicas && keeps_writes(m) ? "the other instances" : NULL;
 }
 
 static void note_sharing(struct project *p, const struct service *s, const struct mount *m)
 {
-    const char *sharer = find_sharer(p, s, m);
-    if (!sharer) return;
+    if (!m->storage.n) return;
+    struct sharer sharer = find_sharer(p, s, m);
 
+    /* This mount is still shared, so the note is about the one that has left it. */
+    if (m->fate == FATE_STORAGE) {
+        if (sharer.mount)
+            note_ranked(p, NOTE_LOSS, m->at, "the data in %s is in \"storage\", but %s %s at %s, in place of %s",
+                        m->target.p, sharer.service->job_name.p, result_of(sharer.mount), sharer.mount->target.p,
+                        sharer.mount->source.p);
+        return;
+    }
+
+    const char *name = name_of_sharer(s, m, sharer);
+    if (!name) return;
     if (m->fate == FATE_AGENT_PATH)
         note_ranked(p, NOTE_LOSS, m->at,
                     "the data in %s is no longer shared with %s, except on one agent; use \"where\"", m->target.p,
-                    sharer);
+                    name);
     else
         note_ranked(p, NOTE_LOSS, m->at,
                     "the data in %s is no longer shared: instead of sharing the %s %s with %s, " SHARING_ADVICE,
-                    m->target.p, m->kind == MOUNT_NAMED ? "volume" : "path", m->source.p, sharer);
+                    m->target.p, m->kind == MOUNT_NAMED ? "volume" : "path", m->source.p, name);
 }
 
 /* ---------------- the service ---------------- */
@@ -154,17 +202,6 @@ static void note_database(struct project *p, const struct service *s)
                     "writes to the database are lost at each restart: it has no volume; add \"data\"");
 }
 
-/* Any other Redis may be a cache. */
-static bool is_durable_redis(const struct service *s)
-{
-    if (!service_has_image(s, "redis valkey keydb")) return false;
-    const struct item *command = item_find(s->from, STR("command"));
-    if (command && command->text.p) return strstr(command->text.p, "appendonly yes") != NULL;
-    EACH_ITEM (word, command)
-        if (item_is(word, "--appendonly") && item_is(word->next, "yes")) return true;
-    return false;
-}
-
 void note_losses(struct project *p, const struct service *s)
 {
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++) {
@@ -172,6 +209,7 @@ void note_losses(struct project *p, const struct service *s)
         note_sharing(p, s, m);
     }
 
-    bool has_queues = service_is_rabbitmq(s) || is_durable_redis(s);
+    /* Any other Redis may be a cache. */
+    bool has_queues = service_is_rabbitmq(s) || redis_files_of(s) == REDIS_APPENDS;
     if ((service_is_database(s) || has_queues) && !s->is_batch) note_database(p, s);
 }

@@ -68,8 +68,7 @@ const char *unused_name(const struct item *map, struct str wanted, const char *r
     return name.p;
 }
 
-/* For `files` and `data.mounts`. */
-static const char *free_name(const struct item *map, struct str wanted)
+const char *unused_data_name(const struct item *map, struct str wanted)
 {
     return unused_name(map, wanted, "stdout stderr data containers");
 }
@@ -106,7 +105,7 @@ static struct item *add_file(struct mounter *m, const struct item *at, struct st
     }
 
     m->file_bytes += bytes;
-    struct item *file = item_field(files, str_c(free_name(files, path_last_name(target))), ITEM_MAP);
+    struct item *file = item_field(files, str_c(unused_data_name(files, path_last_name(target))), ITEM_MAP);
     item_set_text(file, "mount", target);
     return file;
 }
@@ -261,6 +260,12 @@ static bool list_directory(const char *directory, const char *prefix, unsigned d
 
 /* ---------------- data ---------------- */
 
+struct str tmpfs_path(const struct item *parameter)
+{
+    struct str rest = parameter->text;
+    return str_eq(str_cut(&rest, '='), STR("tmpfs")) ? clean_target(str_cut(&rest, ':')) : STR("");
+}
+
 /* Whether another mount hides the directory of the volume at the path of this one. */
 static bool is_covered(const struct mounter *m, const struct mount *mount, struct str directory)
 {
@@ -270,9 +275,8 @@ static bool is_covered(const struct mounter *m, const struct mount *mount, struc
             return true;
 
     EACH_ITEM (parameter, item_find(item_find(m->s->job, STR("docker")), STR("parameters"))) {
-        struct str rest = parameter->text, name = str_cut(&rest, '='), path = clean_target(str_cut(&rest, ':'));
-        bool is_between = path.n > directory.n && path.n <= mount->target.n && paths_overlap(path, mount->target);
-        if (is_between && str_eq(name, STR("tmpfs"))) return true;
+        struct str path = tmpfs_path(parameter);
+        if (path.n > directory.n && path_lies_within(mount->target, path)) return true;
     }
     return false;
 }
@@ -293,7 +297,7 @@ static void add_data(struct mounter *m, struct mount *mount, struct str name)
     if (outer) return;
 
     /* An earlier import may have given the usual name to this path, and the files stay with the name. */
-    const char *chosen = free_name(m->data, name), *usual = free_name(NULL, name);
+    const char *chosen = unused_data_name(m->data, name), *usual = unused_data_name(NULL, name);
     if (strcmp(chosen, usual) != 0)
         note_add(m->p, mount->at,
                  "%s is stored as \"%s\", since \"%s\" is taken; if the job has data already, keep its present "
@@ -320,14 +324,8 @@ static void identify_named_volume(struct project *p, struct mount *mount)
     if (subpath && subpath->text.n) mount->storage = strf("%s/%s", mount->storage.p, subpath->text.p);
 }
 
-static void write_data(const struct mounter *m)
+static void write_data_paths(const struct mounter *m, struct item *data)
 {
-    if (!m->data->first) return;
-    struct item *data = item_field(m->s->job, STR("data"), ITEM_MAP);
-    struct item *size = item_set_text(data, "size", str_c(m->p->data_size ? m->p->data_size : "1 GB"));
-    if (!m->p->data_size) size->comment = "a guess; raise it as the data grows";
-    data->comment = STARTS_EMPTY;
-
     /* Every user of a container may write the directories of `mounts`. A server such as Apache needs that, whereas the
      * image of a database sets the owner itself. */
     bool needs_mounts = !service_is_backend(m->s) || service_is_sql_client(m->s);
@@ -341,6 +339,20 @@ static void write_data(const struct mounter *m)
     struct item *mounts = item_field(data, STR("mounts"), ITEM_MAP);
     mounts->comment = "`volume import` expects a directory for each name";
     EACH_ITEM (directory, m->data) item_append(mounts, item_copy(directory));
+}
+
+static void write_data(const struct mounter *m, const struct item *scratch)
+{
+    if (!m->data->first) return;
+    struct item *data = item_field(m->s->job, STR("data"), ITEM_MAP);
+    struct item *size = item_set_text(data, "size", str_c(m->p->data_size ? m->p->data_size : "1 GB"));
+    if (!m->p->data_size) size->comment = "a guess; raise it as the data grows";
+    write_data_paths(m, data);
+    if (!scratch->first) return;
+
+    struct item *list = item_field(data, STR("scratch"), ITEM_LIST);
+    list->comment = "starts from the image at each launch";
+    EACH_ITEM (path, scratch) item_append(list, item_copy(path));
 }
 
 /* ---------------- bind mounts ---------------- */
@@ -483,7 +495,9 @@ static struct mount read_short_mount(struct project *p, struct item *entry)
     while (rest.n) {
         struct str option = str_cut(&rest, ',');
         mount.is_read_only |= str_eq(option, STR("ro"));
-        if (!is_listed(option, "ro rw z Z nocopy cached delegated consistent"))
+        if (str_eq(option, STR("nocopy")))
+            note_untranslated(p, entry, "the option nocopy: " ALWAYS_FILLED);
+        else if (!is_listed(option, "ro rw z Z cached delegated consistent"))
             note_untranslated(p, entry, "the option %.*s: a mount has no options", STR_ARG(option));
     }
     return mount;
@@ -543,7 +557,7 @@ static void add_mount(struct mounter *m, struct mount *mount, enum pass pass)
         if (overlapping_data(m, mount->target))
             add_data(m, mount, STR(""));
         else
-            mount->why = "an anonymous volume lasts as long as a task; name it to keep its files";
+            mount->why = "a job has no anonymous volumes; a mount of \"data\" keeps such files";
         break;
     case MOUNT_UNKNOWN:
         mount->why = "jobs lack this type of mount; put the files into the image, or use \"files\"";
@@ -656,7 +670,7 @@ static void translate_grants(struct mounter *m, const char *field, void (*transl
     EACH_ITEM (entry, expect(p, item_take(m->s->from, field), ITEM_LIST)) {
         const struct item *source = entry->kind == ITEM_MAP ? item_take(entry, "source") : entry;
         struct item *definition = source ? item_find(item_take(p->root, field), text_of(p, source)) : NULL;
-        if (!expect(p, definition, ITEM_MAP)) {
+        if (!definition || !expect(p, definition, ITEM_MAP)) {
             project_error(p, entry, "this entry must name one of the \"%s\" at the top of the file", field);
             continue;
         }
@@ -729,11 +743,12 @@ static void translate_config(struct mounter *m, struct grant grant)
 
 void translate_mounts(struct project *p, struct service *s)
 {
-    struct item data = { .kind = ITEM_MAP };
+    struct item data = { .kind = ITEM_MAP }, scratch = { .kind = ITEM_LIST };
     struct mounter m = { .p = p, .s = s, .data = &data };
     translate_volumes(&m);
-    write_data(&m);
-
     translate_grants(&m, "secrets", translate_secret);
     translate_grants(&m, "configs", translate_config);
+
+    name_image_volumes(s, &data, &scratch);
+    write_data(&m, &scratch);
 }

@@ -8,7 +8,7 @@
 /* Fields that jobs do without. */
 static const char not_needed[] = "version networks container_name links external_links stdin_open tty attach develop "
                                  "logging healthcheck.start_interval deploy.endpoint_mode volumes.consistency "
-                                 "volumes.bind.create_host_path volumes.volume.nocopy ports.mode ports.app_protocol "
+                                 "volumes.bind.create_host_path ports.mode ports.app_protocol "
                                  "depends_on.required volumes.bind.selinux volumes.labels configs.name";
 
 /* What to do about a field that nothing reads. The first row that is a prefix of its path applies. */
@@ -17,6 +17,7 @@ static const struct {
 } alternatives[] = {
     { "volumes.driver",
       "a volume is a directory of one agent; mount other storage on the agents, and use \"volumes\"" },
+    { "volumes.volume.nocopy", ALWAYS_FILLED },
     { "volumes", "a mount has no options" },
     { "secrets", "a secret is a file that every user of the container can read" },
     { "configs", "a config is a file that every user of the container can read; \"files\" has \"mode\"" },
@@ -132,10 +133,10 @@ static void report_unread(struct project *p, struct item *field, struct str path
 
     /* Nothing is lost with a default. */
     if (str_eq(path, STR("volumes.driver")) && item_is(field, "local")) return;
-    if (is_listed(path, "volumes.external depends_on.restart") && item_is(field, "false")) return;
+    if (is_listed(path, "volumes.external volumes.volume.nocopy depends_on.restart") && item_is(field, "false")) return;
     if (field->kind == ITEM_NULL && !is_listed(path, not_needed)) return;
 
-    /* losses.c has said that such a volume starts empty. */
+    /* losses.c has said that the data of such a volume is not copied. */
     if (is_listed(path, "volumes.external volumes.driver_opts depends_on.restart")) return;
 
     if (is_listed(path, not_needed))

@@ -42,6 +42,9 @@ static const struct known_port {
     { "ghost", 2368 },
 };
 
+static const char single_port_images[] =
+    "postgres postgresql postgis timescaledb pgvector mysql mariadb redis valkey keydb mongo memcached";
+
 static const char worker_names[] = "worker workers sidekiq celery beat cron scheduler queue runner backup backups";
 
 struct range {
@@ -339,19 +342,34 @@ void read_ports(struct project *p, struct service *s)
     for (const struct service *user = p->services; user; user = user->next)
         if (service_uses(user, s)) add_ports_for(list, user);
     if (!s->is_batch) add_own_ports(list);
-    if (list->n || item_first(routing_labels(s))) return;
+}
 
+/* ---------------- the ports that stay closed ---------------- */
+
+static void note_missing_ports(struct project *p, const struct service *s)
+{
     /* Others wait for a worker, but do not call it. */
     if (has_word(s->job_name, worker_names) && !service_is_mentioned(p, s)) return;
 
-    if (!list->unserved && !s->is_batch) {
-        const char *text = "the file names no port of this service; if others call it, add that to \"expose\"";
-        if (has_word(s->job_name, "api backend gateway server websocket ws"))
-            note_action(p, s->from, "%s", text);
-        else
-            note_add(p, s->from, "%s", text);
-    }
-    if (list->unserved && !s->is_batch)
+    const char *text = "the file names no port of this service; if others call it, add that to \"expose\"";
+    if (s->ports->unserved)
         note_action(p, s->from, "%s uses this service on a port that the file does not name; add it to \"expose\"",
-                    list->unserved->job_name.p);
+                    s->ports->unserved->job_name.p);
+    else if (has_word(s->job_name, "api backend gateway server websocket ws"))
+        note_action(p, s->from, "%s", text);
+    else
+        note_add(p, s->from, "%s", text);
+}
+
+void note_closed_ports(struct project *p, const struct service *s)
+{
+    if (s->is_batch || item_is(item_find(s->from, STR("network_mode")), "host")) return;
+    if (!s->ports->n) {
+        if (!item_first(routing_labels(s))) note_missing_ports(p, s);
+        return;
+    }
+
+    /* The import reads no image, and one image may have the name and the port of another built in. */
+    if (p->services->next && !service_has_image(s, single_port_images))
+        note_add(p, s->from, "other jobs can call only its listed ports; if they call others, add those to \"ports\"");
 }

@@ -223,6 +223,8 @@ void read_ports(struct project *p, struct service *s);
 void write_ports(struct service *s);
 void translate_backup(struct project *p, struct service *s);
 void note_losses(struct project *p, const struct service *s);
+/* ports.c: once the routes have added theirs. */
+void note_closed_ports(struct project *p, const struct service *s);
 /* ports.c: whether anything suggests that it accepts connections. */
 bool service_listens(const struct project *p, const struct service *s);
 /* mounts.c: the path in the container of an entry of `secrets` or `configs`, which is the field. */
@@ -306,6 +308,7 @@ void note_ranked(struct project *p, enum note_rank rank, const struct item *at, 
 void notes_remove_about(struct project *p, const struct service *s);
 /* Something that the job file lacks. The text says what to do instead. */
 #define note_untranslated(p, at, ...) note_add(p, at, "not translated: " __VA_ARGS__)
+#define ALWAYS_FILLED "a new directory always gets the files that the image has at its path"
 /* Reports the fields in `parent`, at any depth, that have not been read. */
 void notes_add_unread(struct project *p, const struct item *parent, struct str prefix);
 

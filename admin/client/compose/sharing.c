@@ -105,7 +105,7 @@ bool share_mount(struct project *p, struct service *s, struct mount *m)
     if (item_find(storage, name) || item_count(storage) == LIMIT_TASK_DATA_MOUNTS) return false;
 
     item_set_text(storage, name.p, strf("%s%s", m->target.p, m->is_read_only ? ":ro" : ""));
-    storage->comment = STARTS_EMPTY "; is backed up each night";
+    storage->comment = "is backed up at least each night";
     m->fate = FATE_STORAGE;
     return true;
 }
