@@ -10,7 +10,7 @@
 
 #include <assert.h>
 
-enum { MAX_VARIABLES = 14 };
+enum { MAX_VARIABLES = 17 };
 enum { UNLIMITED_MB = 1 << 30 }; /* shared directories have no quota, and Mesos enforces that of a loader */
 
 struct str transfer_ticket(struct str key, struct str transfer_id, enum transfer_side side, struct arena *a)
@@ -76,6 +76,7 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
     if (!volume && t->side == SIDE_RECEIVER) set_variable(e, TRANSFER_FILL_MB, arena_strf(a, "%d", UNLIMITED_MB), a);
     if (t->copy_bytes) set_variable(e, TRANSFER_BYTES, arena_strf(a, "%lld", (long long)t->copy_bytes), a);
     if (t->is_live) set_variable(e, TRANSFER_LIVE, STR("1"), a);
+    if (t->backup.is_backup) set_variable(e, TRANSFER_BACKUP, STR("1"), a);
     if (t->verifies) set_variable(e, TRANSFER_VERIFY, STR("1"), a);
     if (t->for_docker) set_variable(e, TRANSFER_DOCKER, STR("1"), a);
     if (t->layout.n) set_variable(e, TRANSFER_LAYOUT, t->layout, a);

@@ -18,6 +18,15 @@
 #define TRANSFER_LAYOUT_MARK "\naurora-layout: "
 enum { TRANSFER_LAYOUT_BYTES = 32 << 10 };
 
+/* In the last report of a backup's sender, this precedes the files that it has omitted, each with the reason. */
+#define TRANSFER_LACKS_MARK "\naurora-lacks: "
+enum { TRANSFER_LACKS_BYTES = 2048 };
+
+/* What the sender of an off-site backup is told. It saves all that it can, and reports the rest. */
+struct backup_terms {
+    bool is_backup;
+};
+
 enum transfer_side { SIDE_SENDER, SIDE_RECEIVER, TRANSFER_SIDES };
 
 struct transfer_task {
@@ -31,6 +40,7 @@ struct transfer_task {
     bool verifies;      /* it reports a checksum of the files on its disk */
     bool for_docker;
     struct str layout; /* of the volume: layout_text() */
+    struct backup_terms backup;
 
     /* If this is set, the task copies no files, but runs the script inside another task. */
     struct {

@@ -3,6 +3,7 @@ import contextlib
 import io
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -89,6 +90,30 @@ class CopiesTest(OffsiteCase):
 
         self.aurora("volume restore --yes --from @db/0 @new/0 --job-file", service())
         self.assertEqual(tree(self.files("new")), before)
+
+    def test_a_file_that_cannot_be_copied_costs_only_itself(self):
+        self.start()
+        self.aurora("job run @web", service(storage={"up": "up"}, stop="0s"))
+        top, restore = self.storage / "www-data/prod/up", "volume restore --shared --stop --yes @up"
+
+        def back_up_beside_a_corrupt_database(photo):
+            (top / "photo").write_text(photo)
+            (top / 'a, "b"').write_bytes(b"SQLite format 3\0" + bytes(5000))
+            (top / 'a, "b"-wal').touch()
+            return re.search(r'the copy (\w{8}) has all files but "./a, \\"b\\"" \(file is not a database\)\.',
+                             self.aurora("volume backup --shared @up", status=4))[1]
+
+        copy = back_up_beside_a_corrupt_database("first")
+        self.assertRegex(self.aurora(restore, status=4), f"no whole copy.*a, .*--id {copy} chooses it")
+        self.assertIn("the copy lacks", self.aurora(f"{restore} --id {copy}"))
+        self.assertEqual({path.name: path.read_text() for path in top.iterdir()}, {"photo": "first"})
+
+        self.aurora("volume backup --shared @up")
+        copy = back_up_beside_a_corrupt_database("second")
+        self.assertIn(f"{copy} is incomplete", self.aurora("volume backups --shared @up"))
+        self.assertEqual(self.shell("aurora volume export --offsite --shared www-data/prod/up - | tar -xO").stdout, "second")
+        self.assertRegex(self.aurora(restore), f"passed over.*--id {copy} chooses it")
+        self.assertEqual((top / "photo").read_text(), "first")
 
     def test_the_empty_copy_of_a_new_directory_does_not_hide_the_full_one(self):
         self.start()

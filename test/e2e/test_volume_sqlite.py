@@ -1,15 +1,20 @@
 """A live copy of SQLite databases, in each state that a job can leave them in. It changes none of the job's files."""
 import contextlib
+import io
 import os
 import sqlite3
 import subprocess
 import sys
+import tempfile
 import time
 import unittest
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 from tiers import extended
 from transfers import TransferCase, service, tree
+from volume_program import VolumeProgram
 
 TIER = "ci"
 
@@ -81,11 +86,9 @@ def query(path: Path, sql: str) -> list[tuple[object, ...]]:
         return db.execute(sql).fetchall()
 
 
-class SqliteTest(TransferCase):
-    def setUp(self) -> None:
-        self.prepare(agents=1).start()
-        self.aurora("job run @db", service(size=200))
-        self.volume, self.copy = self.files("db"), Path(self.c.dir, "copy")
+class SqliteCase(unittest.TestCase):
+    volume: Path
+    copy: Path
 
     def start_job(self, name: str, line: str) -> subprocess.Popen[str]:
         (self.volume / name).mkdir()
@@ -101,6 +104,18 @@ class SqliteTest(TransferCase):
         job.stdin.write(line + "\n")
         return job.stdout.readline()
 
+    def assert_rows(self, name: str, n: int) -> None:
+        self.assertEqual(query(self.copy / name / "db", "pragma integrity_check"), [("ok",)])
+        self.assertEqual(query(self.copy / name / "db", "select state, count(*) from orders group by 1"),
+                         [("confirmed", n)])
+
+
+class SqliteTest(SqliteCase, TransferCase):
+    def setUp(self) -> None:
+        self.prepare(agents=1).start()
+        self.aurora("job run @db", service(size=200))
+        self.volume, self.copy = self.files("db"), Path(self.c.dir, "copy")
+
     def export(self) -> None:
         self.aurora("volume export --live @db/0 db.tar")
         self.unpack()
@@ -110,9 +125,7 @@ class SqliteTest(TransferCase):
 
     def assert_orders(self, name: str, n: int) -> None:
         self.assertEqual(os.listdir(self.copy / name), ["db"])
-        self.assertEqual(query(self.copy / name / "db", "pragma integrity_check"), [("ok",)])
-        self.assertEqual(query(self.copy / name / "db", "select state, count(*) from orders group by 1"),
-                         [("confirmed", n)])
+        self.assert_rows(name, n)
 
     def assert_one_moment(self, name: str) -> None:
         self.assertEqual(query(self.copy / name / "db", "pragma integrity_check"), [("ok",)])
@@ -183,6 +196,83 @@ class SqliteTest(TransferCase):
         if "./site/db: it keeps changing" not in output:
             self.unpack()
             self.assert_one_moment("site")
+
+
+class Archive(io.BytesIO):
+    """Calls a function when its first piece arrives."""
+
+    def __init__(self, on_first_piece: Callable[[], object]) -> None:
+        super().__init__()
+        self.on_first_piece = on_first_piece
+
+    def write(self, piece: Any) -> int:
+        if not self.tell():
+            self.on_first_piece()
+        return super().write(piece)
+
+
+@unittest.skipIf(os.geteuid(), "it needs root")
+class BackupTest(SqliteCase):
+    """The sender of a backup, on a small disk."""
+
+    def setUp(self) -> None:
+        top = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.volume, self.copy = top / "volume", top / "copy"
+        self.volume.mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=40M", "tmpfs", self.volume], check=True)
+        self.addCleanup(subprocess.run, ["umount", self.volume], check=True)
+        (self.volume / "upload").write_text("cat")
+
+    def fill_disk(self) -> None:
+        disk = os.statvfs(self.volume)
+        filler = self.enterContext(tempfile.TemporaryFile(dir=self.volume))
+        os.posix_fallocate(filler.fileno(), 0, disk.f_bavail * disk.f_frsize - (100 << 10))
+
+    def back_up(self, meanwhile: Callable[[], object] = lambda: None) -> str:
+        """Restores the copy, and returns what it lacks."""
+        archive = Archive(meanwhile)
+        outcome = VolumeProgram(switches=("LIVE", "BACKUP")).run(self.volume, archive)
+        self.assertEqual(outcome.error, "")
+        lacks = outcome.warning.partition("\naurora-lacks: ")[2]
+
+        restore = VolumeProgram(switches=()).fill(self.copy, archive.getvalue())
+        self.assertEqual((restore.error, restore.warning), ("", lacks and f"the copy lacks {lacks}"))
+        self.assertEqual((self.copy / "upload").read_text(), "cat")
+        return lacks
+
+    def test_a_database_that_does_not_change_needs_no_room(self) -> None:
+        for name, (line, _) in CRASHED.items():
+            self.start_job(name, line + CRASH).wait()
+        for name, (line, _) in RUNNING.items():
+            self.start_job(name, line)
+        self.start_job("idle", f"{ROLLBACK}; os.utime('db', (0, 0))")
+        self.fill_disk()
+        before = tree(self.volume)
+
+        self.assertEqual(self.back_up(), "")
+        self.assertEqual(tree(self.volume), before)
+        for name in *CRASHED, *RUNNING, "idle":
+            with self.subTest(name):
+                self.assert_rows(name, 20)
+
+    def test_a_large_database_that_changes_costs_only_itself_and_delays_no_writer(self) -> None:
+        job = self.start_job("site", "connect('synchronous = off'); order(2000)")
+        self.fill_disk()
+        lacks = self.back_up(lambda: self.tell(job, "db.execute('delete from orders where rowid = 2000')"))
+        self.assertRegex(lacks, r"^./site/db \(it is being written, and .* too little free space for a second copy\)$")
+        self.assertEqual((self.copy / "site/db").stat().st_size, 0)
+        self.assertEqual(query(self.volume / "site/db", "select count(*) from orders"), [(1999,)])
+
+    @extended
+    def test_locked_databases_cost_only_themselves_and_one_minute(self) -> None:
+        for name in "abc":
+            self.start_job(name, "connect('locking_mode = exclusive'); order(1)")
+        self.start_job("site", WAL)
+        began = time.monotonic()
+        self.assertEqual(sorted(self.back_up().split("; ")), [f"./{name}/db (database is locked)" for name in "abc"])
+        self.assertLess(time.monotonic() - began, 120)
+        self.assertEqual(os.listdir(self.copy / "a"), [])
+        self.assert_rows("site", 20)
 
 
 if __name__ == "__main__":

@@ -187,6 +187,9 @@ static void print_copies(const struct api_offsite_copies *all)
                   c->has_instance ? short_id(c->series) : "-", has_marks ? rehearsal_text(c) : NULL, NULL);
     }
     table_print(&t);
+
+    for (const struct api_offsite_copy *c = all->copies; c < all->copies + all->n_copies; c++)
+        if (c->lacks.p) printf("%s is incomplete. It lacks %s.\n", short_id(c->id), one_line(c->lacks));
 }
 
 /* Adds to *n_removed. */
@@ -279,8 +282,12 @@ bool parse_copy_time(const char *text, void *to, struct buf *why)
     return true;
 }
 
+/* The copies that may be chosen without --id. */
+enum candidates { WHOLE_COPIES, ALL_COPIES };
+
 /* Another cluster may have a job of the same name, so its copies count only if this one has made none. */
-static const struct api_offsite_copy *choose_copy(const struct api_offsite_copies *all, struct copy_choice choice)
+static const struct api_offsite_copy *choose_copy(const struct api_offsite_copies *all, struct copy_choice choice,
+                                                  enum candidates candidates)
 {
     bool has_own = false;
     for (uint32_t i = 0; i < all->n_copies; i++) has_own |= str_eq(all->copies[i].cluster_id, all->cluster_id);
@@ -289,6 +296,7 @@ static const struct api_offsite_copy *choose_copy(const struct api_offsite_copie
         const struct api_offsite_copy *c = &all->copies[i];
         if (choice.id && str_has_prefix(c->id, choice.id)) return c;
         if (choice.id || (has_own && !str_eq(c->cluster_id, all->cluster_id))) continue;
+        if (c->lacks.p && candidates == WHOLE_COPIES) continue;
         if (!choice.before_ms || c->time_ms < choice.before_ms) return c;
     }
     return NULL;
@@ -300,6 +308,7 @@ static void name_passed_over(const struct api_offsite_copies *all, const struct 
     assert(all->copies);
     for (const struct api_offsite_copy *c = all->copies; c < chosen && !choice.id; c++) {
         if (choice.before_ms && c->time_ms >= choice.before_ms) continue;
+        if (c->lacks.p) continue;
         say("The newer copy %s from %s is passed over: it is of another cluster or generation. --id chooses it.",
             short_id(c->id), zoned_time_text(c->time_ms));
         return;
@@ -338,8 +347,13 @@ enum status backups_choose(const struct verb *v, const struct transfer_watch *so
     enum status st = ask_copies(source, &all);
     if (st) return st;
 
-    const struct api_offsite_copy *copy = choose_copy(&all, choice);
+    /* A restore takes an incomplete copy only by its id. A download replaces no data. */
+    const struct api_offsite_copy *newest = choose_copy(&all, choice, ALL_COPIES);
+    const struct api_offsite_copy *copy = v == &volume_restore ? choose_copy(&all, choice, WHOLE_COPIES) : newest;
     if (!copy && choice.may_be_new) return STATUS_OK;
+    if (!copy && newest)
+        return fail(STATUS_FAILED, "There is no whole copy of %s. The newest lacks %s. --id %s chooses it.",
+                    target_name(source), one_line(newest->lacks), short_id(newest->id));
     if (!copy)
         return fail(STATUS_FAILED, "There is no such copy of %s. See 'aurora volume backups%s'.", target_name(source),
                     source->is_shared ? " --shared" : "");
@@ -357,6 +371,10 @@ enum status backups_choose(const struct verb *v, const struct transfer_watch *so
     bool is_own = str_eq(copy->cluster_id, all.cluster_id);
     if (!is_own) say("Another cluster has made it.");
     name_passed_over(&all, copy, choice);
+    if (copy != newest)
+        warn("The newer copy from %s is passed over: it lacks %s. --id %s chooses it.",
+             zoned_time_text(newest->time_ms), one_line(newest->lacks), short_id(newest->id));
+    if (copy->lacks.p) warn("It is incomplete, and lacks %s.", one_line(copy->lacks));
     warn_of_failed_rehearsal(&all, copy);
     *ret_id = copy->id;
     o.copied_ms = is_own ? copy->time_ms : 0;

@@ -14,6 +14,7 @@ void handover_release(struct handover *h)
     uv_cond_destroy(&h->is_served);
     uv_mutex_destroy(&h->lock);
     buf_release(&h->piece);
+    buf_release(&h->lacks);
 }
 
 enum relay_status handover_ask(struct handover *h, enum handover_request request, struct child *child)
@@ -36,6 +37,7 @@ enum relay_status handover_ask(struct handover *h, enum handover_request request
 
 static enum relay_status serve_request(struct handover *h, struct site *site, const struct api_volume_transfer *t)
 {
+    if (h->request == HANDOVER_DONE && t->lacks.n) buf_set(&h->lacks, t->lacks);
     if (transfer_has_ended(t)) return h->request == HANDOVER_DONE ? RELAY_OK : RELAY_FAILED;
 
     h->expected_bytes = t->expected_bytes;

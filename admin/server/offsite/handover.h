@@ -24,6 +24,7 @@ struct handover {
     /* The thread's, between its requests. */
     struct buf piece;
     int64_t expected_bytes; /* the sender's estimate, once it has made a second request; 0: unknown */
+    struct buf lacks;       /* VolumeTransfer.lacks, after HANDOVER_DONE */
 
     _Atomic int64_t announced_bytes; /* what the thread will send; 0: unknown */
     _Atomic int64_t volume_bytes;    /* see transfer_report */

@@ -2,12 +2,15 @@
 
 #include "build_info.h"
 #include "core/base/limits.h"
+#include "core/base/map.h"
 #include "core/json/tree.h"
+#include "net/url.h"
 
 #include <stdlib.h>
 #include <time.h>
 
 #define FORMAT "1"
+#define NOTE_FORMAT "note"
 
 enum { ID_DIGITS = 64 };
 
@@ -29,11 +32,36 @@ static const char *tag(const char *name, struct str value, struct arena *a)
     return text;
 }
 
-const char *layout_tags(const struct offsite_work *w, struct arena *a)
+static const char *tags_of_work(const char *format, const struct offsite_work *w, struct arena *a)
 {
     const char *item = tag("item", w->item, a), *job = tag("job", w->job, a);
     const char *cluster = tag("cluster", w->cluster, a), *series = tag("series", w->series, a);
-    return arena_textf(a, "aurora=" FORMAT "%s%s%s%s", item, job, cluster, series);
+    return arena_textf(a, "aurora=%s%s%s%s%s", format, item, job, cluster, series);
+}
+
+const char *layout_tags(const struct offsite_work *w, struct arena *a)
+{
+    return tags_of_work(FORMAT, w, a);
+}
+
+const char *layout_note_tags(const struct offsite_work *w, struct arena *a)
+{
+    return tags_of_work(NOTE_FORMAT, w, a);
+}
+
+const char *layout_transfer_tag(const struct offsite_work *w, struct arena *a)
+{
+    return tag("transfer", w->transfer_id, a);
+}
+
+/* The text is encoded as in a URL, since restic splits its tags at commas. */
+const char *layout_lacks_tags(const struct offsite_work *w, struct str lacks, struct arena *a)
+{
+    struct buf text = { 0 };
+    buf_adds(&text, "lacks=");
+    url_encode(lacks, &text);
+    buf_adds(&text, layout_transfer_tag(w, a));
+    return buf_take(&text, a).p;
 }
 
 const char *layout_state_tags(struct str cluster_name, uint32_t n_jobs, struct arena *a)
@@ -75,6 +103,11 @@ bool layout_read_time(const char *text, int64_t *ret_ms)
     return true;
 }
 
+static bool id_is_valid(struct str id)
+{
+    return id.n == ID_DIGITS && strspn(id.p, "0123456789abcdef") == ID_DIGITS;
+}
+
 static bool read_copy(const struct node *snapshot, struct api_offsite_copy *ret, struct arena *a)
 {
     *ret = (struct api_offsite_copy){ .id = arena_str(a, member_string(snapshot, "id")),
@@ -90,8 +123,38 @@ static bool read_copy(const struct node *snapshot, struct api_offsite_copy *ret,
     if (has_number && number >= 0 && number <= INT32_MAX) THRIFT_SET(ret, instance, (int32_t)number);
 
     if (!str_eq(tag_of(snapshot, "aurora", a), STR(FORMAT))) return false;
-    if (ret->id.n != ID_DIGITS || strspn(ret->id.p, "0123456789abcdef") != ID_DIGITS) return false;
+    if (!id_is_valid(ret->id)) return false;
     return layout_read_time(arena_str(a, member_string(snapshot, "time")).p, &ret->time_ms);
+}
+
+struct note {
+    struct map_link by_transfer; /* first member */
+    const struct node *snapshot;
+};
+
+static void find_notes(const struct node *first, struct map *notes, struct arena *a)
+{
+    for (const struct node *n = first; n; n = n->next) {
+        if (!str_eq(tag_of(n, "aurora", a), STR(NOTE_FORMAT))) continue;
+        struct str transfer = tag_of(n, "transfer", a);
+        if (!transfer.n || map_find(notes, transfer)) continue;
+        struct note *note = map_add_new(notes, transfer, sizeof(*note));
+        note->snapshot = n;
+    }
+}
+
+static void mark_if_incomplete(const struct node *snapshot, const struct map *notes, struct api_offsite_copy *copy,
+                               struct arena *a)
+{
+    const struct note *note = (const struct note *)map_find(notes, tag_of(snapshot, "transfer", a));
+    if (!note) return;
+
+    struct buf lacks = { 0 };
+    if (url_decode(tag_of(note->snapshot, "lacks", a), &lacks, false) != 0 || !lacks.len) buf_adds(&lacks, "files");
+    copy->lacks = buf_take(&lacks, a);
+
+    struct str id = arena_str(a, member_string(note->snapshot, "id"));
+    if (id_is_valid(id)) copy->note_id = id;
 }
 
 /* Keeps the newest copy that another cluster has made beside this one. A newer generation goes before an older one. */
@@ -135,9 +198,17 @@ bool layout_read_copies(struct str json, const struct lineage *l, struct api_off
     *ret = (struct api_offsite_copies){ 0 };
     *ret_rival = (struct offsite_rival){ 0 };
     THRIFT_SET(ret, copies, ARENA_ARRAY(a, struct api_offsite_copy, node_count(list) + 1));
-    for (const struct node *n = is_list ? list->first : NULL; n; n = n->next)
-        if (read_copy(n, &ret->copies[ret->n_copies], a))
-            mark_if_diverged(n, l, &ret->copies[ret->n_copies++], ret_rival, a);
+    const struct node *first = is_list ? list->first : NULL;
+    struct map notes = { 0 };
+    find_notes(first, &notes, a);
+    for (const struct node *n = first; n; n = n->next) {
+        struct api_offsite_copy *copy = &ret->copies[ret->n_copies];
+        if (!read_copy(n, copy, a)) continue;
+        mark_if_incomplete(n, &notes, copy, a);
+        mark_if_diverged(n, l, copy, ret_rival, a);
+        ret->n_copies++;
+    }
+    map_delete_all(&notes);
     arena_release(&tree);
 
     qsort(ret->copies, ret->n_copies, sizeof(*ret->copies), newest_first);

@@ -6,10 +6,20 @@
 #include "admin/server/backup/lineage.h"
 #include "core/platform/backup/offsite/offsite.h"
 
+/* The name of the only file in a note. */
+#define LAYOUT_NOTE_FILE "lacks.txt"
+
 /* The path of the only file in a copy of the item. */
 const char *layout_path(struct str item, struct arena *a);
 /* The format's tag and the work's, between commas. */
 const char *layout_tags(const struct offsite_work *w, struct arena *a);
+/* A snapshot gets its tags before its content. So what a copy lacks is in a second snapshot, its note, which is saved
+ * first. These are the tags of a note, as layout_tags() has those of a copy. */
+const char *layout_note_tags(const struct offsite_work *w, struct arena *a);
+/* The further tag that joins a copy of data to its note, with a comma before it. */
+const char *layout_transfer_tag(const struct offsite_work *w, struct arena *a);
+/* The further tags of a note. */
+const char *layout_lacks_tags(const struct offsite_work *w, struct str lacks, struct arena *a);
 /* The further tags of the state. */
 const char *layout_state_tags(struct str cluster_name, uint32_t n_jobs, struct arena *a);
 /* The further tags of each new copy, with a comma before each. Generation 0 has none. */

@@ -49,8 +49,9 @@ static const char *open_repository(struct offsite_run *run, struct restic *r, st
 
 static const char *list_copies(struct offsite_run *run, struct restic *r, struct buf *out)
 {
-    const char *tags = layout_tags(run->work, r->arena);
-    if (!restic_run(r, RESTIC_ARGS("snapshots", "--no-lock", "--json", "--tag", tags), out)) return r->error.p;
+    const char *tags = layout_tags(run->work, r->arena), *of_notes = layout_note_tags(run->work, r->arena);
+    if (!restic_run(r, RESTIC_ARGS("snapshots", "--no-lock", "--json", "--tag", tags, "--tag", of_notes), out))
+        return r->error.p;
     if (!layout_read_copies(buf_str(out), &run->lineage, &run->result.list, &run->result.rival, r->arena))
         return "restic's list is unreadable";
 
@@ -70,26 +71,38 @@ static const char *clean_up(struct restic *r, const char *const *args, struct bu
     return strstr(r->messages.p, "unable to remove") ? "the repository does not let restic remove files" : NULL;
 }
 
+static const char *forget_snapshots(const struct str *ids, uint32_t n, struct restic *r, struct buf *out)
+{
+    assert(n > 0);
+    const char **args = ARENA_ARRAY(r->arena, const char *, n + 2);
+    args[0] = "forget";
+    for (uint32_t i = 0; i < n; i++) args[i + 1] = ids[i].p;
+    return clean_up(r, args, out);
+}
+
+/* The notes go last, since a copy without its note would count as whole. */
 static const char *forget_copies(const struct offsite_work *w, struct restic *r, struct buf *out)
 {
-    assert(w->n_names > 0);
-    const char **args = ARENA_ARRAY(r->arena, const char *, w->n_names + 2);
-    args[0] = "forget";
-    for (uint32_t i = 0; i < w->n_names; i++) args[i + 1] = w->names[i].p;
-    return clean_up(r, args, out);
+    const char *error = forget_snapshots(w->names, w->n_names, r, out);
+    return error || !w->n_notes ? error : forget_snapshots(w->notes, w->n_notes, r, out);
 }
 
 /* ---------------- writing a copy ---------------- */
 
 /* --force: restic has no use for a parent, and would load all snapshots to find one. */
+static bool start_snapshot(struct restic *r, const char *file, const char *tags, const char *more_tags)
+{
+    return restic_start(r, CHILD_READS_DATA,
+                        RESTIC_ARGS("backup", "--json", "--force", "--host=aurora", "--stdin", "--stdin-filename", file,
+                                    "--tag", tags, "--tag", more_tags));
+}
+
 static bool start_backup(const struct offsite_run *run, struct restic *r, const char *more_tags)
 {
     const struct offsite_work *w = run->work;
-    more_tags = arena_textf(r->arena, "%s%s", more_tags, layout_lineage_tags(&run->lineage, r->arena));
-    return restic_start(r, CHILD_READS_DATA,
-                        RESTIC_ARGS("backup", "--json", "--force", "--host=aurora", "--stdin", "--stdin-filename",
-                                    layout_path(w->item, r->arena) + 1, "--tag", layout_tags(w, r->arena), "--tag",
-                                    more_tags));
+    more_tags = arena_textf(r->arena, "%s%s%s", more_tags, layout_transfer_tag(w, r->arena),
+                            layout_lineage_tags(&run->lineage, r->arena));
+    return start_snapshot(r, layout_path(w->item, r->arena) + 1, layout_tags(w, r->arena), more_tags);
 }
 
 /* Only the end of its input lets restic save a snapshot. */
@@ -153,6 +166,19 @@ static bool feed(struct restic *r, const struct buf *bytes, struct archive_sum *
     return child_write(&r->child, bytes->data, bytes->len);
 }
 
+/* Records what the copy that `writer` is about to save lacks. */
+static const char *save_note(struct offsite_run *run, const struct restic *writer, struct buf *lacks)
+{
+    struct restic r = *writer;
+    run->result.lacks = arena_str(r.arena, buf_str(lacks));
+    const char *more_tags = layout_lacks_tags(run->work, run->result.lacks, r.arena);
+    if (!start_snapshot(&r, LAYOUT_NOTE_FILE, layout_note_tags(run->work, r.arena), more_tags)) return r.error.p;
+    if (!restic_begin_input(&r, lacks)) return r.error.p;
+
+    child_end_input(&r.child);
+    return restic_finish(&r) ? NULL : r.error.p;
+}
+
 static const char *copy_data(struct offsite_run *run, struct restic *r, struct buf *head)
 {
     /* The size is a tag, so restic starts only when the sender has told it. */
@@ -180,7 +206,9 @@ static const char *copy_data(struct offsite_run *run, struct restic *r, struct b
     const char *damage = archive_verdict_problem(archive_sum_verdict(&sum));
     if (damage) return abandon(r, damage);
     if (handover_ask(h, HANDOVER_DONE, &r->child) != RELAY_OK) return abandon(r, INTERRUPTED);
-    return commit_backup(run, r);
+
+    const char *error = h->lacks.len ? save_note(run, r, &h->lacks) : NULL;
+    return error ? abandon(r, error) : commit_backup(run, r);
 }
 
 /* ---------------- reading a copy ---------------- */

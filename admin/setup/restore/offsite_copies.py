@@ -6,6 +6,7 @@ import tarfile
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from urllib.parse import unquote
 
 from ..base.machine import Failure, Machine
 
@@ -19,6 +20,7 @@ class Copy:
     id: str
     time: datetime
     tags: dict[str, str]
+    lacks: str = ""  # the files that its backup has omitted
 
     @property
     def cluster(self) -> str:
@@ -67,10 +69,14 @@ def parse_copies(listing: bytes) -> list[Copy]:
     """Oldest first. The snapshots of other programs are left out."""
     copies = []
     try:
-        for snapshot in json.loads(listing) or []:
-            tags = dict(tag.split("=", 1) for tag in snapshot.get("tags") or [] if "=" in tag)
+        snapshots = [(snapshot, dict(tag.split("=", 1) for tag in snapshot.get("tags") or [] if "=" in tag))
+                     for snapshot in json.loads(listing) or []]
+        notes = {tags["transfer"]: unquote(tags.get("lacks", "")) or "files"
+                 for _, tags in snapshots if tags.get("aurora") == "note" and tags.get("transfer")}
+        for snapshot, tags in snapshots:
             if tags.get("aurora") == "1" and tags.get("cluster") and ITEM.fullmatch(tags.get("item", "")):
-                copies.append(Copy(snapshot["id"], datetime.fromisoformat(snapshot["time"]).astimezone(), tags))
+                time = datetime.fromisoformat(snapshot["time"]).astimezone()
+                copies.append(Copy(snapshot["id"], time, tags, notes.get(tags.get("transfer", ""), "")))
     except (ValueError, KeyError) as e:
         raise Failure(f"cannot understand restic's list of snapshots: {e}") from None
     return sorted(copies, key=lambda copy: copy.time)

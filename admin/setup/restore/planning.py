@@ -81,8 +81,8 @@ def make(repository: Repository, options: argparse.Namespace, begun: dict[str, A
     summary = verify(repository.machine, state, directory)
 
     # Data that the state does not know is awaited too if it is newer than the state. Older data was deleted.
-    newest = newest_data(copies, chosen)
-    names = {*summary["data"], *(name for name, copy in newest.items() if copy.time > chosen.time)}
+    names = {*summary["data"], *(name for name, copy in newest_data(copies, chosen).items() if copy.time > chosen.time)}
+    newest = newest_data([copy for copy in copies if not copy.lacks], chosen)
     survivors = old_agents.NONE
     if begun:
         names = set(begun["awaited"])
@@ -126,6 +126,15 @@ def show_passed_over(plan: Plan) -> None:
     for copy in copies:
         say(f"  {title(copy.name)}: {copy.id[:8]} of generation {copy.generation}, {copy.time:%F %T %z}")
     say("A replaced server has made them, or a restore has avoided them. --generation chooses another one.")
+
+
+def show_incomplete(plan: Plan) -> None:
+    """An incomplete copy is restored only by its id."""
+    for name, copy in newest_data(plan.copies, plan.copy).items():
+        if copy.lacks and name in plan.data:
+            say(f"WARNING: the copy of the {title(name)} from {copy.time:%F %T %z} is passed over: it lacks {copy.lacks}.")
+            shared = "--shared " if is_directory(name) else ""
+            say(f"  To take it afterwards: `aurora volume restore --stop --id {copy.id[:8]} {shared}{name}`.")
 
 
 def newer_than_data(plan: Plan) -> dict[str, list[dict[str, Any]]]:
@@ -183,6 +192,7 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool, has_network: bool) ->
 
     show_survivors(plan)
     show_passed_over(plan)
+    show_incomplete(plan)
     show_newer_than_data(plan)
     for name, loaded in loaded_copies(plan).items():
         say(f"WARNING: a dump of the {title(name)} has failed its last rehearsal, so the newest may not load either.")

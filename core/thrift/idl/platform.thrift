@@ -686,6 +686,9 @@ struct OffsiteCopy {
   6: i64 bytes
   /** True for the last dump that a rehearsal has loaded, and false for the newest one while dumps do not load. */
   7: optional bool loads
+  /** Only of an incomplete copy: the files that it lacks, and the id of the snapshot that records them. */
+  8: optional string lacks
+  9: optional string noteId
 }
 
 struct OffsiteCopies {
@@ -749,6 +752,8 @@ struct VolumeTransfer {
   19: optional bool rehearsal
   /** The export sends this off-site copy, and involves no volume. */
   20: optional string copyId
+  /** The files that a backup has omitted, each with the reason. The backup saves the rest, and then fails. */
+  21: optional string lacks
 }
 
 // ---------------------------------------------------------------- results and methods

@@ -246,6 +246,9 @@ struct StoredOffsiteItem {
   21: optional i64 dumpedSinceMs
   /** The directories with files that the load of the newest dump must bring back, each before a slash. */
   22: optional binary dumpedDirectories
+  /** The newest copy and its series, if that copy is incomplete. All other fields describe the newest whole one. */
+  23: optional string incompleteCopyId
+  24: optional string incompleteSeries
 }
 
 /** See core/platform/network/certificates/README.md. */

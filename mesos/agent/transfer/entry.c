@@ -31,7 +31,7 @@ static void keep_user_attributes(struct archive_entry *e, struct copy_result *r)
     while (archive_entry_xattr_next(all, &name, &value, &size) == ARCHIVE_OK) {
         /* XFS shows root each ACL a second time. */
         if (str_has_prefix(str_c(name), "trusted.SGI_ACL_")) continue;
-        if (strcmp(name, LAYOUT_ATTRIBUTE) == 0) continue;
+        if (strcmp(name, LAYOUT_ATTRIBUTE) == 0 || strcmp(name, LACKS_ATTRIBUTE) == 0) continue;
 
         if (str_has_prefix(str_c(name), "user.") || strcmp(name, ACCESS_ACL) == 0 || strcmp(name, DEFAULT_ACL) == 0)
             archive_entry_xattr_add_entry(e, name, value, size);
@@ -81,6 +81,21 @@ void copy_note(struct copy_result *r, enum loss loss, struct archive_entry *e)
     if (*r->first_loss || !e) return;
     struct str name = utf8_cut(str_c(archive_entry_pathname(e)), sizeof(r->first_loss) - 1);
     (void)snprintf(r->first_loss, sizeof(r->first_loss), "%.*s", STR_ARG(name));
+}
+
+void copy_note_omission(struct copy_result *r, const char *path, const char *why)
+{
+    static const char more[] = "; and more";
+    if (str_has_suffix(str_c(r->lacks), more)) return;
+
+    struct buf text = { 0 };
+    buf_addf(&text, "%s%s%s (%s)", r->lacks, *r->lacks ? "; " : "", log_value(str_c(path)).text, why);
+    if (text.len + sizeof(more) > sizeof(r->lacks)) {
+        buf_reset(&text);
+        buf_addf(&text, "%s%s", r->lacks, more);
+    }
+    (void)snprintf(r->lacks, sizeof(r->lacks), "%s", buf_cstr(&text));
+    buf_release(&text);
 }
 
 void copy_write_warning(const struct copy_result *r, struct buf *out)

@@ -15,12 +15,14 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-/* Of the top directory in an archive. No file system has such a name. */
+/* Of the top directory in an archive. No file system has such names. */
 #define LAYOUT_ATTRIBUTE "aurora.layout"
+#define LACKS_ATTRIBUTE "aurora.lacks"
 
 struct copy_options {
     int64_t size_mb;           /* of the volume that is filled */
     bool is_live;              /* files may vanish while they are read */
+    bool is_backup;            /* it saves all that it can, and reports the rest in copy_result.lacks */
     bool verifies;             /* files_sum is wanted */
     bool for_docker;           /* the volume's group must be able to write it */
     bool keeps_owners;         /* the process may give files away */
@@ -58,6 +60,7 @@ struct copy_result {
     char remark[256];
     char directories[DUMP_DIRECTORIES_BYTES + 1]; /* that the load of a dump must bring back */
     char layout[TRANSFER_LAYOUT_BYTES + 1];       /* of the archive that was unpacked */
+    char lacks[TRANSFER_LACKS_BYTES + 1];         /* what the archive lacks, and why; empty: it is whole */
     char error[768];                              /* the first one */
 };
 
@@ -85,6 +88,8 @@ bool entry_is_top(struct archive_entry *e);
 bool entry_header_ok(struct archive *a, int status);
 /* `e` may be NULL. */
 void copy_note(struct copy_result *r, enum loss loss, struct archive_entry *e);
+/* Adds a file to r->lacks. */
+void copy_note_omission(struct copy_result *r, const char *path, const char *why);
 /* Appends the losses, or nothing. */
 void copy_write_warning(const struct copy_result *r, struct buf *out);
 /* These set r->error and return false. `e` may be NULL. */

@@ -68,7 +68,7 @@ static uint64_t sum_of_block(struct block b)
     return sum;
 }
 
-/* ---------------- one entry ---------------- */
+/* ---------------- parts of an entry ---------------- */
 
 /* Something of another type may have taken its name. */
 static bool has_vanished(const struct packer *p, int err)
@@ -85,6 +85,17 @@ static struct archive *open_disk(void)
     return disk;
 }
 
+/* A backup goes on without the present path, of which it has packed nothing. Returns false for any other copy. */
+static bool omit_from_backup(struct packer *p, const char *why)
+{
+    if (!p->options->is_backup || p->path.len == strlen(".")) return false;
+    copy_note_omission(p->result, buf_cstr(&p->path), why);
+
+    /* Do not try a file again with those that are new. */
+    if (p->surveyed && S_ISREG(p->surveyed->mode)) p->surveyed->is_packed = true;
+    return true;
+}
+
 /* Returns true if the entry may be left out. */
 static bool fail_to_read(struct packer *p)
 {
@@ -93,10 +104,11 @@ static bool fail_to_read(struct packer *p)
     if (err == EINVAL && archive_entry_filetype(p->entry) == AE_IFLNK) err = ENOENT;
 
     archive_entry_copy_pathname(p->entry, buf_cstr(&p->path));
-    if (err == ENAMETOOLONG)
+    bool is_left_out = (p->path.len > strlen(".") && has_vanished(p, err)) || omit_from_backup(p, strerror(err));
+    if (!is_left_out && err == ENAMETOOLONG)
         return copy_fail(p->result, "a path must have less than %d bytes: %s", PATH_MAX,
                          log_value(str_c(buf_cstr(&p->path))).text);
-    if (p->path.len == strlen(".") || !has_vanished(p, err)) return entry_fail(p->result, "read", p->entry, p->disk);
+    if (!is_left_out) return entry_fail(p->result, "read", p->entry, p->disk);
 
     /* Some errors are final for a reader. */
     archive_read_free(p->disk);
@@ -114,7 +126,7 @@ static bool write_hole(struct archive *tar, int64_t from, int64_t to)
 
 /* The top directory's ACLs travel as attributes, beside its real mode. With an ACL as text, the mode would
  * lack the mask, on which the access of a Docker user depends. */
-static bool describe_top(struct archive_entry *e, const char *layout)
+static bool describe_top(struct archive_entry *e, const char *layout, const char *lacks)
 {
     struct stat st;
     int fd = stat(".", &st) == 0 ? open(".", O_RDONLY | O_CLOEXEC) : -1;
@@ -123,6 +135,7 @@ static bool describe_top(struct archive_entry *e, const char *layout)
     archive_entry_set_mode(e, st.st_mode);
 
     if (layout) archive_entry_xattr_add_entry(e, LAYOUT_ATTRIBUTE, layout, strlen(layout));
+    if (*lacks) archive_entry_xattr_add_entry(e, LACKS_ATTRIBUTE, lacks, strlen(lacks));
 
     struct acl acl;
     acl_read(fd, ACCESS_ACL, &acl);
@@ -133,35 +146,90 @@ static bool describe_top(struct archive_entry *e, const char *layout)
     return true;
 }
 
-static bool pack_content_of(struct packer *p, struct archive_entry *e, int fd)
+/* ---------------- an SQLite database ---------------- */
+
+enum packing { PACKED_WHOLE, PACKED_TORN, PACKING_FAILED };
+
+/* Packs the entry with the bytes of another file, or with none if fd is -1. Zeros replace what cannot be read. */
+static enum packing pack_content_of(struct packer *p, struct archive_entry *e, int fd)
 {
     static uint8_t piece[64 << 10];
-    off_t size = lseek(fd, 0, SEEK_END);
+    off_t size = fd < 0 ? 0 : lseek(fd, 0, SEEK_END), at = 0;
     archive_entry_sparse_clear(e);
-    archive_entry_set_size(e, size);
+    archive_entry_set_size(e, MAX(size, 0));
     struct archive *tar = writer_for(p->writer, e);
-    if (!entry_header_ok(tar, archive_write_header(tar, e))) return entry_fail(p->result, "pack", e, tar);
+    bool ok = entry_header_ok(tar, archive_write_header(tar, e));
     if (p->surveyed) p->surveyed->is_packed = true;
 
-    for (off_t at = 0; at < size;) {
-        ssize_t n = pread(fd, piece, sizeof(piece), at);
-        if (n <= 0) return entry_fail_errno(p->result, "read", e);
-        if (archive_write_data(tar, piece, (size_t)n) < 0) return entry_fail(p->result, "pack", e, tar);
+    while (ok && at < size) {
+        ssize_t n = pread(fd, piece, MIN(sizeof(piece), (size_t)(size - at)), at);
+        if (n <= 0) break;
+        ok = archive_write_data(tar, piece, (size_t)n) >= 0;
         at += n;
     }
-    return archive_write_finish_entry(tar) == ARCHIVE_OK || entry_fail(p->result, "pack", e, tar);
+    if (ok && archive_write_finish_entry(tar) == ARCHIVE_OK) return at == size ? PACKED_WHOLE : PACKED_TORN;
+    (void)entry_fail(p->result, "pack", e, tar);
+    return PACKING_FAILED;
 }
 
-/* The archive gets a consistent copy in place of the database's own bytes. */
+/* Packs the journal or the log of the entry's database, if it has one. */
+static enum packing pack_side_file(struct packer *p, struct archive_entry *e, const char *suffix, int fd)
+{
+    if (fd < 0) return PACKED_WHOLE;
+    struct archive_entry *side = archive_entry_clone(e);
+    if (!side) abort();
+
+    struct buf name = { 0 };
+    buf_addf(&name, "%s%s", buf_cstr(&p->path), suffix);
+    archive_entry_copy_pathname(side, buf_cstr(&name));
+    enum packing packing = pack_content_of(p, side, fd);
+    buf_release(&name);
+    archive_entry_free(side);
+    return packing;
+}
+
+/* Packs the database's own files, and closes them. */
+static enum packing pack_reading(struct packer *p, struct archive_entry *e, const struct sqlite_reading *reading)
+{
+    enum packing packing = pack_content_of(p, e, reading->files.database);
+    if (packing == PACKED_WHOLE) packing = pack_side_file(p, e, "-journal", reading->files.journal);
+    if (packing == PACKED_WHOLE) packing = pack_side_file(p, e, "-wal", reading->files.log);
+    if (!sqlite_end_reading(reading) && packing == PACKED_WHOLE) return PACKED_TORN;
+    return packing;
+}
+
+/* Returns true if the database may be left out. */
+static bool fail_to_copy_database(struct packer *p, const char *why)
+{
+    const char *path = buf_cstr(&p->path);
+    if (faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) != 0 && has_vanished(p, errno)) return true;
+    return omit_from_backup(p, why) ||
+           copy_fail(p->result, "cannot copy the SQLite database %s: %s", log_value(str_c(path)).text, why);
+}
+
+/* The archive gets a consistent copy in place of the database's own bytes. Without room for one, it gets those bytes,
+ * which count only if they do not change meanwhile. */
 static bool pack_database(struct packer *p, struct archive_entry *e)
 {
-    int fd = sqlite_copy(buf_cstr(&p->path), p->result);
-    if (fd < 0) return !*p->result->error;
-    hard_links_add(&p->links, e);
-    bool ok = pack_content_of(p, e, fd);
-    close(fd);
-    return ok;
+    int copy = -1;
+    struct sqlite_reading reading;
+    const char *error = sqlite_copy(buf_cstr(&p->path), &copy);
+    if (error == SQLITE_NO_ROOM) error = sqlite_begin_reading(buf_cstr(&p->path), &reading);
+    if (error) return fail_to_copy_database(p, error);
+
+    enum packing packing = copy < 0 ? pack_reading(p, e, &reading) : pack_content_of(p, e, copy);
+    if (copy >= 0) close(copy);
+    if (packing == PACKED_WHOLE) hard_links_add(&p->links, e);
+    if (packing != PACKED_TORN) return packing == PACKED_WHOLE;
+
+    /* An archive cannot take an entry back, but a later one replaces it. SQLite ignores the side files of an empty
+     * database. */
+    if (pack_content_of(p, e, -1) == PACKING_FAILED) return false;
+    return fail_to_copy_database(p, copy < 0 ? "it is being written, and " DUMP_NO_SPACE " for a second copy"
+                                             : "its second copy cannot be read");
 }
+
+/* ---------------- any entry ---------------- */
 
 static bool pack_entry(struct packer *p, struct archive_entry *e)
 {
@@ -174,7 +242,7 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
     archive_entry_unset_birthtime(e);
 
     /* Both sides of a move must compute the same files_sum, which leaves out the top directory. */
-    if (entry_is_top(e) && !describe_top(e, p->options->layout)) return entry_fail_errno(r, "read", e);
+    if (entry_is_top(e) && !describe_top(e, p->options->layout, r->lacks)) return entry_fail_errno(r, "read", e);
     if (!entry_is_top(e) && p->options->verifies) r->files_sum += sum_of_header(e);
     if (!hard_links_resolve(&p->links, e)) return entry_fail_errno(r, "find the other names of", e);
 
@@ -210,8 +278,10 @@ static bool pack_path(struct packer *p, struct surveyed *surveyed);
 
 static bool fail_to_list(struct packer *p)
 {
-    return has_vanished(p, errno) ||
-           copy_fail(p->result, "cannot list %s: %s", log_value(str_c(buf_cstr(&p->path))).text, strerror(errno));
+    const char *why = strerror(errno);
+    p->surveyed = NULL;
+    return has_vanished(p, errno) || omit_from_backup(p, why) ||
+           copy_fail(p->result, "cannot list %s: %s", log_value(str_c(buf_cstr(&p->path))).text, why);
 }
 
 static bool pack_unless_packed(struct packer *p)

@@ -161,8 +161,10 @@ static bool report_success(struct copier *c)
     struct buf text = { 0 };
     copy_write_warning(r, &text);
     buf_addf(&text, "%s%s", text.len && *r->remark ? "; " : "", r->remark);
+    if (*r->lacks && !c->options.is_backup) buf_addf(&text, "%sthe copy lacks %s", text.len ? "; " : "", r->lacks);
     if (*r->directories) buf_addf(&text, DUMP_DIRECTORIES_MARK "%s", r->directories);
     if (*r->layout) buf_addf(&text, TRANSFER_LAYOUT_MARK "%s", r->layout);
+    if (*r->lacks && c->options.is_backup) buf_addf(&text, TRANSFER_LACKS_MARK "%s", r->lacks);
     bool ok = relay_finish(&c->relay, r->files_sum, buf_cstr(&text));
     buf_release(&text);
     return ok;
@@ -191,6 +193,7 @@ int transfer_program(int argc, char **argv)
     const char *ticket = getenv(TRANSFER_TICKET), *size = getenv(TRANSFER_FILL_MB);
     struct copier c = { .url = getenv(TRANSFER_URL),
                         .options = { .is_live = getenv(TRANSFER_LIVE) != NULL,
+                                     .is_backup = getenv(TRANSFER_BACKUP) != NULL,
                                      .verifies = getenv(TRANSFER_VERIFY) != NULL,
                                      .for_docker = getenv(TRANSFER_DOCKER) != NULL,
                                      .layout = getenv(TRANSFER_LAYOUT),

@@ -15,6 +15,7 @@
 #define TRANSFER_DIRECTORY "AURORA_TRANSFER_DIRECTORY"
 /* These are set or unset: struct copy_options. */
 #define TRANSFER_LIVE "AURORA_TRANSFER_LIVE"
+#define TRANSFER_BACKUP "AURORA_TRANSFER_BACKUP"
 #define TRANSFER_VERIFY "AURORA_TRANSFER_VERIFY"
 #define TRANSFER_DOCKER "AURORA_TRANSFER_DOCKER"
 /* Which directory of the volume each path of its job shows: layout_text() of core/volumes/layout.h. */

@@ -1,9 +1,7 @@
 #include "mesos/agent/transfer/sqlite_copy.h"
 
-#include "mesos/agent/transfer/sqlite_process.h"
 #include "mesos/agent/transfer/writer.h"
 
-#include "core/base/logline.h"
 #include "core/launch/dump_script.h"
 
 #include <errno.h>
@@ -20,7 +18,14 @@
 /* A task may have put anything in a file's place. */
 #define READ_FLAGS (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
 
-enum { BUSY_MS = 60 * 1000, POLL_MS = 5, CLOCK_TICK_MS = 20, IDLE_SECS = 2, MAX_ATTEMPTS = 10, PIECE_BYTES = 64 << 10 };
+enum { POLL_MS = 5, CLOCK_TICK_MS = 20, IDLE_SECS = 2, MAX_ATTEMPTS = 10, PIECE_BYTES = 64 << 10 };
+
+/* How long this process waits for a lock. After one wait in vain the others are short: a browser's profile has dozens
+ * of databases that are always locked. */
+enum { FIRST_PATIENCE_MS = 60 * 1000, LATER_PATIENCE_MS = 2000 };
+static int patience_ms = FIRST_PATIENCE_MS;
+
+const char SQLITE_NO_ROOM[] = DUMP_NO_SPACE;
 
 /* The bytes that SQLite's readers lock: sqlite.org/fileformat2.html#lockbyte, and sqlite.org/walformat.html#locks. */
 enum { SHARED_LOCK_OFFSET = 0x40000002, SHARED_LOCK_BYTES = 510, WAL_READ_LOCK_0_OFFSET = 123 };
@@ -92,13 +97,12 @@ static bool is_unchanged(int fd, const struct stat *before)
     return now.st_mtim.tv_sec == before->st_mtim.tv_sec && now.st_mtim.tv_nsec == before->st_mtim.tv_nsec;
 }
 
-/* Such a file may be an upload, which must keep every byte even if it is corrupt. Returns false if it is in use. */
-static bool copy_if_idle(const char *path, int source, const struct stat *before, int target)
+/* Such a file needs no lock. It may be an upload, which must keep every byte even if it is corrupt. */
+static bool seems_idle(const char *path, const struct stat *st)
 {
     /* A write within the same tick of the file system's clock would not show. */
-    if (llabs(time(NULL) - before->st_mtime) < IDLE_SECS) return false;
-    if (has_side_file(path, "-journal") || has_side_file(path, "-wal")) return false;
-    return copy_bytes(source, target) && is_unchanged(source, before);
+    if (llabs(time(NULL) - st->st_mtime) < IDLE_SECS) return false;
+    return !has_side_file(path, "-journal") && !has_side_file(path, "-wal");
 }
 
 /* ---------------- the files of a database in use ---------------- */
@@ -137,7 +141,10 @@ static const char *await_read_lock(int fd, off_t offset, off_t bytes)
     struct flock lock = { .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = offset, .l_len = bytes };
     for (int waited_ms = 0; fcntl(fd, F_OFD_SETLK, &lock) != 0; waited_ms += POLL_MS) {
         if (errno != EAGAIN && errno != EACCES) return strerror(errno);
-        if (waited_ms >= BUSY_MS) return sqlite3_errstr(SQLITE_BUSY);
+        if (waited_ms >= patience_ms) {
+            patience_ms = LATER_PATIENCE_MS;
+            return sqlite3_errstr(SQLITE_BUSY);
+        }
         usleep(POLL_MS * 1000);
     }
     return NULL;
@@ -171,20 +178,15 @@ static bool is_replaced(const char *path, const struct source *s)
     return lstat(path, &now) != 0 || now.st_ino != s->st.st_ino;
 }
 
-/* The start of a journal or a log. SQLite changes it before it overwrites or drops any record that counts. */
-struct side_header {
-    uint8_t bytes[32];
-};
-
 /* What the file lacks counts as zeros. */
-static struct side_header read_side_header(int fd)
+static struct sqlite_side_header read_side_header(int fd)
 {
-    struct side_header header = { 0 };
-    if (fd >= 0 && pread(fd, header.bytes, sizeof(header.bytes), 0) < 0) return (struct side_header){ 0 };
+    struct sqlite_side_header header = { 0 };
+    if (fd >= 0 && pread(fd, header.bytes, sizeof(header.bytes), 0) < 0) return (struct sqlite_side_header){ 0 };
     return header;
 }
 
-static bool has_side_header(int fd, const struct side_header *before)
+static bool has_side_header(int fd, const struct sqlite_side_header *before)
 {
     return memcmp(read_side_header(fd).bytes, before->bytes, sizeof(before->bytes)) == 0;
 }
@@ -198,7 +200,7 @@ static const char *copy_and_roll_back(const struct source *s, int target)
 {
     if (!empty_file(target) || !copy_bytes(s->files.database, target)) return strerror(errno);
 
-    struct side_header journal = read_side_header(s->files.journal);
+    struct sqlite_side_header journal = read_side_header(s->files.journal);
     const char *error = sqlite_roll_back(s->files.journal, &s->st, target);
     return has_side_header(s->files.journal, &journal) ? error : CHANGED;
 }
@@ -210,7 +212,7 @@ static const char *copy_once(const struct source *s, int target)
 {
     if (!empty_file(target)) return strerror(errno);
 
-    struct side_header log = read_side_header(s->files.log);
+    struct sqlite_side_header log = read_side_header(s->files.log);
     const char *error = sqlite_back_up(&s->files, &s->st, target);
     if (error == SQLITE_NEEDS_ROLLBACK) error = copy_and_roll_back(s, target);
 
@@ -236,7 +238,7 @@ static const char *copy_in_use(const char *path, int target)
     return error;
 }
 
-/* ---------------- either ---------------- */
+/* ---------------- a second copy of either ---------------- */
 
 static int create_target(void)
 {
@@ -250,25 +252,62 @@ static int create_target(void)
     return fd;
 }
 
-int sqlite_copy(const char *path, struct copy_result *r)
+static const char *fill_target(const char *path, int source, const struct stat *st, int target)
+{
+    if (!disk_has_room(".", st->st_size)) return SQLITE_NO_ROOM;
+    if (seems_idle(path, st) && copy_bytes(source, target) && is_unchanged(source, st)) return NULL;
+    return copy_in_use(path, target);
+}
+
+const char *sqlite_copy(const char *path, int *ret_fd)
 {
     struct stat st;
     int source = open_database(path, &st);
-    if (source < 0 && (errno == ENOENT || errno == ENOTDIR || errno == ELOOP)) return -1;
+    if (source < 0) return strerror(errno);
 
-    int target = source < 0 ? -1 : create_target();
-    const char *error = NULL;
-    if (target < 0)
-        error = strerror(errno);
-    else if (!disk_has_room(".", st.st_size))
-        error = DUMP_NO_SPACE;
-    else if (!copy_if_idle(path, source, &st, target))
-        error = copy_in_use(path, target);
-    if (source >= 0) close(source);
-    if (!error) return target;
+    /* A full disk or an exhausted quota refuses even an empty file. */
+    int target = create_target();
+    const char *error = target < 0 ? SQLITE_NO_ROOM : fill_target(path, source, &st, target);
+    close(source);
 
-    if (target >= 0) close(target);
-    if (faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
-        copy_fail(r, "cannot copy the SQLite database %s: %s", log_value(str_c(path)).text, error);
-    return -1;
+    if (!error)
+        *ret_fd = target;
+    else if (target >= 0)
+        close(target);
+    return error;
+}
+
+/* ---------------- without a second copy ---------------- */
+
+const char *sqlite_begin_reading(const char *path, struct sqlite_reading *ret)
+{
+    struct source s = NO_SOURCE;
+    s.files.database = open_database(path, &s.st);
+    if (s.files.database < 0) return strerror(errno);
+
+    /* Wait for a moment between two transactions. */
+    if (!seems_idle(path, &s.st)) {
+        close_source(&s);
+        const char *error = open_source(path, &s);
+        if (!error && is_replaced(path, &s)) error = CHANGED;
+        if (error) {
+            close_source(&s);
+            return error;
+        }
+    }
+
+    *ret = (struct sqlite_reading){
+        .files = s.files, .st = s.st, .journal = read_side_header(s.files.journal), .log = read_side_header(s.files.log)
+    };
+    (void)fcntl(s.files.database, F_OFD_SETLK, &(struct flock){ .l_type = F_UNLCK, .l_whence = SEEK_SET });
+    if (s.index >= 0) close(s.index);
+    return NULL;
+}
+
+bool sqlite_end_reading(const struct sqlite_reading *r)
+{
+    bool is_of_one_moment = is_unchanged(r->files.database, &r->st) && has_side_header(r->files.journal, &r->journal) &&
+                            has_side_header(r->files.log, &r->log);
+    close_source(&(struct source){ .files = r->files, .index = -1 });
+    return is_of_one_moment;
 }

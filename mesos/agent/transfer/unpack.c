@@ -154,15 +154,18 @@ static bool needs_descriptor(struct archive_entry *e)
     return archive_entry_xattr_count(e) || archive_entry_acl_types(e);
 }
 
-static void note_layout(struct archive_entry *top, struct copy_result *r)
+static void read_attributes_of_top(struct archive_entry *top, struct copy_result *r)
 {
     const char *name;
     const void *value;
     size_t size;
     archive_entry_xattr_reset(top);
-    while (archive_entry_xattr_next(top, &name, &value, &size) == ARCHIVE_OK)
+    while (archive_entry_xattr_next(top, &name, &value, &size) == ARCHIVE_OK) {
         if (strcmp(name, LAYOUT_ATTRIBUTE) == 0 && size < sizeof(r->layout))
             (void)snprintf(r->layout, sizeof(r->layout), "%.*s", (int)size, (const char *)value);
+        if (strcmp(name, LACKS_ATTRIBUTE) == 0 && size < sizeof(r->lacks) && !memchr(value, '\n', size))
+            (void)snprintf(r->lacks, sizeof(r->lacks), "%.*s", (int)size, (const char *)value);
+    }
 }
 
 static bool unpack_entry(struct unpacker *u, struct archive_entry *e)
@@ -170,7 +173,7 @@ static bool unpack_entry(struct unpacker *u, struct archive_entry *e)
     struct copy_result *r = u->result;
     const char *name = archive_entry_pathname(e);
     if (!name) return fail_to_read(u);
-    if (entry_is_top(e)) note_layout(e, r);
+    if (entry_is_top(e)) read_attributes_of_top(e, r);
     if (cover_includes(u->options->cover, name) || !entry_make_harmless(e, r)) return true;
     if (u->options->owner) {
         archive_entry_set_uid(e, u->options->owner->st_uid);

@@ -61,6 +61,8 @@ static struct world {
     int64_t bytes;
     struct offsite_rival rival;
     enum transfer_content content;
+    const char *lacks; /* what senders omit, or NULL */
+    uint32_t n_notes;
 } w;
 
 #define ATTEMPTS (w.started[OFFSITE_COPY_DATA])
@@ -133,6 +135,7 @@ static void report_side(struct str id, enum transfer_side side, enum report_kind
         .id = id, .side = side, .kind = kind, .bytes = w.rig.now_ms, .is_delivered = kind == REPORT_DONE
     };
     r.content = w.content;
+    if (kind == REPORT_DONE && side == SIDE_SENDER && w.lacks) r.text = str_c(TEXT(TRANSFER_LACKS_MARK "%s", w.lacks));
     if (kind == REPORT_FAILED) r.text = STR("private.txt is unreadable");
     rig_step(&w.rig, &(struct sched_event){ .type = EV_TRANSFER, .transfer = &r });
 }
@@ -212,7 +215,11 @@ static void perform(const struct offsite_work *work, struct offsite_result *resu
         add_copy(work->cluster, work->series, wall_ms());
         result->copy_id = w.copies[w.n_copies - 1].id;
         result->is_dump = transfer_find(w.rig.s, work->transfer_id)->dump;
+        result->lacks = arena_str(&w.arena, transfer_find(w.rig.s, work->transfer_id)->lacks);
+        w.copies[w.n_copies - 1].lacks = result->lacks;
+        if (result->lacks.p) w.copies[w.n_copies - 1].note_id = str_c(TEXT("%u", w.n_notes++));
     }
+    w.n_notes -= work->n_notes;
     result->bytes = w.bytes;
     result->list.copies = ARENA_ARRAY(&w.arena, struct api_offsite_copy, w.n_copies);
     for (uint32_t i = w.n_copies; i--;) result->list.copies[result->list.n_copies++] = w.copies[i];
@@ -941,6 +948,49 @@ static void an_empty_instance_or_cluster_pushes_nothing_out(void **state)
     assert_int_equal(w.copies[3].bytes, 1000);
 }
 
+static uint32_t n_whole_copies(void)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < w.n_copies; i++) n += !w.copies[i].lacks.p;
+    return n;
+}
+
+static void an_incomplete_copy_fails_and_replaces_no_whole_one(void **state)
+{
+    (void)state;
+    deploy("{'while':'running','keep':{'days':2}}", "");
+    nights(3);
+    struct str whole = w.copies[1].id;
+
+    w.lacks = "./History (database is locked)";
+    nights(1);
+    pass(2 * HOUR);
+    assert_int_equal(ATTEMPTS, 3 + 4);
+    assert_says(failure(), TEXT("the copy %s has all files but ./History", w.copies[w.n_copies - 1].id.p));
+    assert_string_equal(volumes()->offsite->items[1].copy_id.p, whole.p);
+
+    nights(5);
+    assert_int_equal(ATTEMPTS, 3 + 4 + 5);
+    assert_int_equal(n_whole_copies(), 2);
+    assert_int_equal(w.n_copies, 2 + 2);
+    assert_int_equal(w.n_notes, 2);
+
+    w.lacks = NULL;
+    nights(2);
+    assert_true(w.n_copies == 2 && n_whole_copies() == 2 && w.n_notes == 0);
+    assert_no_problem();
+}
+
+static void incomplete_copies_are_removed_without_a_whole_one(void **state)
+{
+    (void)state;
+    deploy("{'while':'running','keep':{'days':2}}", "");
+    w.lacks = "./History (database is locked)";
+    nights(8);
+    assert_int_equal(w.n_copies, 2);
+    assert_says(problem(PROBLEM_VOLUME_BACKUP_OVERDUE), "There is no off-site copy");
+}
+
 static void shorter_retention_gets_a_warning(void **state)
 {
     (void)state;
@@ -1131,6 +1181,8 @@ int main(void)
         TEST(nothing_is_removed_from_an_append_only_repository),
         TEST(nothing_goes_without_a_readable_success),
         TEST(an_empty_instance_or_cluster_pushes_nothing_out),
+        TEST(an_incomplete_copy_fails_and_replaces_no_whole_one),
+        TEST(incomplete_copies_are_removed_without_a_whole_one),
         TEST(shorter_retention_gets_a_warning),
         TEST(a_cleanup_that_keeps_failing_is_a_problem),
         TEST(periods_follow_the_zone),

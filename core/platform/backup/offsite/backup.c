@@ -92,7 +92,7 @@ static int64_t retry_ms(const struct item *it)
 
 void offsite_note_state_change(struct sched *s)
 {
-    /* The mark outlasts a copy that has begun already, and may lack this change: see note_success(). */
+    /* The mark outlasts a copy that has begun already, and may lack this change: see note_served(). */
     struct item state = offsite_item(s, NULL, 0);
     THRIFT_SET(&state.stored, replaced_ms, s->wall_ms + 1);
     if (!state.stored.extra_due_ms) THRIFT_SET(&state.stored, extra_due_ms, s->wall_ms + STATE_DELAY_MS);
@@ -206,14 +206,26 @@ static void copy_state_soon(struct sched *s)
     offsite_note_state_change(s);
 }
 
+/* Whatever was due when the lane's backup began needs no further attempt. */
+static void note_served(const struct sched *s, struct item *it, const struct lane *lane)
+{
+    struct api_stored_offsite_item *r = &it->stored;
+    if (lane->began_ms >= r->replaced_ms) r->extra_due_ms = 0;
+    if (r->extra_due_ms && !it->api->job) r->extra_due_ms = lane->began_ms + STATE_DELAY_MS;
+    THRIFT_SET(r, served_ms, lane->began_ms);
+
+    /* Skip the scheduled times that passed while the instance was stopped, or a slow backup would keep it down for
+     * ever. */
+    if (lane->mode == API_BACKUP_MODE_STOPPED) r->served_ms = s->wall_ms;
+}
+
 static void note_success(struct sched *s, struct item *it, const struct lane *lane, const struct offsite_result *result)
 {
     struct api_stored_offsite_item *r = &it->stored;
     bool begins_series = !str_eq(r->series, lane->work->series);
     if (it->api->job) copy_state_soon(s);
     offsite_plan_rehearsal(s, it, begins_series);
-    if (lane->began_ms >= r->replaced_ms) r->extra_due_ms = 0;
-    if (r->extra_due_ms && !it->api->job) r->extra_due_ms = lane->began_ms + STATE_DELAY_MS;
+    note_served(s, it, lane);
 
     /* Compare only copies of the same kind: a dump is much smaller than the files of its database. */
     if (!begins_series && it->api->job && it->api->dump == result->is_dump) offsite_compare_sizes(s, it, result->bytes);
@@ -222,14 +234,10 @@ static void note_success(struct sched *s, struct item *it, const struct lane *la
     r->is_running = false;
     r->failures = 0;
     r->uncopied_run_ms = r->put_off_ms = r->aborts = 0;
+    r->incomplete_copy_id = r->incomplete_series = (struct str){ 0 };
     r->series = lane->work->series;
     r->repository_id = offsite_repository(s)->id;
     THRIFT_SET(r, needs_retention, !begins_series);
-    THRIFT_SET(r, served_ms, lane->began_ms);
-
-    /* Skip the scheduled times that passed while the instance was stopped, or a slow backup would keep it down for
-     * ever. */
-    if (lane->mode == API_BACKUP_MODE_STOPPED) r->served_ms = s->wall_ms;
 
     it->api->error = (struct str){ 0 };
     it->api->copy_id = result->copy_id;
@@ -239,6 +247,26 @@ static void note_success(struct sched *s, struct item *it, const struct lane *la
     stat_add(s->offsite->copied_bytes, result->bytes);
     logline(LOG_INFO, "offsite-backup", "item=%s copy=%s bytes=%lld", it->key.p, log_value(result->copy_id).text,
             (long long)result->bytes);
+}
+
+/* The backup has saved all that it could, and fails. The item keeps its newest whole copy. */
+static void note_incomplete(struct sched *s, struct item *it, const struct lane *lane,
+                            const struct offsite_result *result)
+{
+    enum { MOST_RETRIES = 3 };
+    struct api_stored_offsite_item *r = &it->stored;
+    copy_state_soon(s);
+    r->incomplete_copy_id = result->copy_id;
+    r->incomplete_series = lane->work->series;
+    THRIFT_SET(r, needs_retention, true);
+
+    /* A cause that outlasts a few retries waits for the next scheduled time, since each attempt adds a copy. */
+    if (r->failures >= MOST_RETRIES) note_served(s, it, lane);
+
+    struct str id = utf8_cut(result->copy_id, SHORT_ID_DIGITS);
+    note_failure(
+        s, it,
+        arena_strf(&s->step.scratch, "the copy %.*s has all files but %.*s", STR_ARG(id), STR_ARG(result->lacks)));
 }
 
 /* A dump that has given way is due again, and has not failed. */
@@ -265,6 +293,8 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
         if (t && t->has_stopped) it.stored.extra_due_ms = 0;
         note_failure(s, &it, result->error);
         if (lane->has_timed_out && it.api->job) offsite_keep_uploads(s, &it);
+    } else if (result->lacks.p) {
+        note_incomplete(s, &it, lane, result);
     } else {
         if (t) it.api->warning = t->warning;
         it.stored.dumped_directories = transfer_dumped_directories(s, lane->work->transfer_id);
@@ -295,6 +325,7 @@ static void begin_copy(struct sched *s, struct lane *lane, struct item *it)
         request.gives_way = offsite_gives_way(s, it, lane->is_requested);
         request.queued_ms = it->stored.put_off_ms;
         request.on_end = on_transfer_end;
+        request.backup.is_backup = true;
 
         /* The user who has replaced the data may be about to undo that. */
         request.is_expendable = it->stored.extra_due_ms && !lane->is_requested;

@@ -11,7 +11,7 @@
 
 #include <assert.h>
 
-enum { LIST_LIMIT_MS = 50000, SHORT_ID_DIGITS = 8 };
+enum { LIST_LIMIT_MS = 50000 };
 
 /* ---------------- checks ---------------- */
 

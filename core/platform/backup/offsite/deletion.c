@@ -72,19 +72,17 @@ static void forget_items(struct sched *s, const struct api_job_key *job)
 /* Chooses only this cluster's copies. One of another generation has another id in the list, and stays. */
 static struct offsite_work choose_copies(struct deletion *d, const struct api_offsite_copies *list, struct str cluster)
 {
-    struct offsite_work work = { .task = OFFSITE_FORGET, .names = ARENA_ARRAY(&d->arena, struct str, COPIES_PER_CALL) };
     struct api_offsite_copies *removed = &d->removed;
     THRIFT_SET(removed, copies, ARENA_ARRAY(&d->arena, struct api_offsite_copy, COPIES_PER_CALL));
     removed->cluster_id = arena_str(&d->arena, cluster);
 
-    for (uint32_t i = 0; i < list->n_copies && work.n_names < COPIES_PER_CALL; i++) {
+    for (uint32_t i = 0; i < list->n_copies && removed->n_copies < COPIES_PER_CALL; i++) {
         if (!str_eq(list->copies[i].cluster_id, cluster)) continue;
         const struct api_offsite_copy *copy = thrift_clone(&api_offsite_copy_desc, &list->copies[i], &d->arena);
         removed->copies[removed->n_copies++] = *copy;
-        work.names[work.n_names++] = copy->id;
     }
-    THRIFT_SET(removed, truncated, work.n_names == COPIES_PER_CALL);
-    return work;
+    THRIFT_SET(removed, truncated, removed->n_copies == COPIES_PER_CALL);
+    return offsite_work_of_removal(removed->copies, removed->n_copies, &d->arena);
 }
 
 static void on_listed(struct sched *s, struct lane *lane, const struct offsite_result *result)

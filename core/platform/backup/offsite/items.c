@@ -83,6 +83,13 @@ struct api_offsite_item offsite_blank_item(const struct api_job_key *job, int32_
     return api;
 }
 
+struct newest_copy offsite_newest_copy(const struct item *it)
+{
+    const struct api_stored_offsite_item *r = &it->stored;
+    if (r->incomplete_copy_id.p) return (struct newest_copy){ r->incomplete_copy_id, r->incomplete_series };
+    return (struct newest_copy){ it->api->copy_id, r->series };
+}
+
 /* ---------------- circumstances ---------------- */
 
 static void examine_volume(struct sched *s, struct item *it)
@@ -135,7 +142,8 @@ static struct str series_of_cluster(struct sched *s)
 static struct str series_of_directory(struct sched *s, const struct item *it)
 {
     struct str cluster = series_of_cluster(s);
-    if (it->stored.series.p && str_has_prefix(it->stored.series, cluster.p)) return it->stored.series;
+    struct str series = offsite_newest_copy(it).series;
+    if (series.p && str_has_prefix(series, cluster.p)) return series;
     return arena_strf(&s->step.scratch, "%s.%lld", cluster.p, (long long)s->wall_ms);
 }
 
@@ -197,6 +205,7 @@ static void offsite_forget_copy(struct item *it)
     it->api->loaded_copy_id = it->api->load_error = it->api->load_skipped = (struct str){ 0 };
     it->api->loaded_ms = it->api->load_duration_ms = it->stored.dumped_since_ms = 0;
     it->api->dump = it->stored.needs_retention = false;
+    it->stored.incomplete_copy_id = it->stored.incomplete_series = (struct str){ 0 };
 }
 
 /* Forgets the item's last copy if that was made in another repository than the present one. */

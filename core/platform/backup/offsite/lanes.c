@@ -13,7 +13,21 @@ struct offsite_work *offsite_work_copy(const struct offsite_work *work, struct a
 
     copy->names = ARENA_ARRAY(a, struct str, work->n_names);
     for (uint32_t i = 0; i < work->n_names; i++) copy->names[i] = arena_str(a, work->names[i]);
+    copy->notes = ARENA_ARRAY(a, struct str, work->n_notes);
+    for (uint32_t i = 0; i < work->n_notes; i++) copy->notes[i] = arena_str(a, work->notes[i]);
     return copy;
+}
+
+struct offsite_work offsite_work_of_removal(const struct api_offsite_copy *copies, uint32_t n, struct arena *a)
+{
+    struct offsite_work work = { .task = OFFSITE_FORGET,
+                                 .names = ARENA_ARRAY(a, struct str, n),
+                                 .notes = ARENA_ARRAY(a, struct str, n) };
+    for (uint32_t i = 0; i < n; i++) {
+        work.names[work.n_names++] = copies[i].id;
+        if (copies[i].note_id.n) work.notes[work.n_notes++] = copies[i].note_id;
+    }
+    return work;
 }
 
 static void add_effect(struct sched *s, const struct offsite_work *work)

@@ -47,6 +47,9 @@ struct offsite_work {
     /* For OPEN, the locations at which a repository has existed. For FORGET, the ids of the copies. */
     struct str *names;
     uint32_t n_names;
+    /* For FORGET, the ids of the notes of those copies that are incomplete. */
+    struct str *notes;
+    uint32_t n_notes;
 };
 
 struct offsite_work *offsite_work_copy(const struct offsite_work *work, struct arena *a);
@@ -66,6 +69,7 @@ struct offsite_result {
     struct str repository_id, location; /* OPEN */
     struct str copy_id;                 /* of a new copy; it may be abbreviated */
     int64_t bytes;                      /* that were copied or verified */
+    struct str lacks;                   /* of a new copy that is incomplete */
     bool is_dump;                       /* of a new copy */
     struct api_offsite_copies list;
     struct offsite_rival rival; /* in the list */

@@ -21,7 +21,7 @@
 #define REPOSITORY_KEY STR("repository")
 #define STATE_KEY STR("state")
 
-enum { COPY_ID_DIGITS = 64 };
+enum { COPY_ID_DIGITS = 64, SHORT_ID_DIGITS = 8 };
 
 /* A lane runs one offsite_work at a time. */
 struct lane {
@@ -147,11 +147,18 @@ bool offsite_find_item(struct sched *s, struct str key, struct item *ret);
 void offsite_save_item(struct sched *s, struct item *it);
 /* For a transfer that has ended: if it has replaced data, that has no backup, and one is due. */
 void offsite_note_replacement(struct sched *s, const struct api_volume_transfer *t);
+/* The item's newest copy, which may be incomplete. Both strings are unset if it has none. */
+struct newest_copy {
+    struct str id, series;
+};
+struct newest_copy offsite_newest_copy(const struct item *it);
 /* The item's first scheduled time after after_ms, or NEVER. */
 int64_t offsite_next_time(const struct item *it, int64_t after_ms);
 
 /* ---- lanes.c ---- */
 
+/* The OFFSITE_FORGET of these copies. */
+struct offsite_work offsite_work_of_removal(const struct api_offsite_copy *copies, uint32_t n, struct arena *a);
 /* Starts the work in the lane. on_result() may call this to continue in the same lane. A limit_ms of 0 means no
  * limit. */
 void lane_start(struct sched *s, struct lane *lane, struct offsite_work work, int64_t limit_ms,

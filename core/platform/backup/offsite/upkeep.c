@@ -54,7 +54,7 @@ bool offsite_needs_retention(const struct item *it)
     /* Remove old copies only if the item has a schedule, whose policy says which to keep. Remove none after a failed
      * verification or load, when an old copy may be the only good one. */
     if (it->api->verify_error.p || it->api->load_error.p) return false;
-    return it->stored.needs_retention && it->api->copy_id.p && it->api->scheduled;
+    return it->stored.needs_retention && offsite_newest_copy(it).id.p && it->api->scheduled;
 }
 
 static void note_cleanup(struct sched *s, const struct lane *lane, struct str error)
@@ -98,21 +98,26 @@ static void on_listed(struct sched *s, struct lane *lane, const struct offsite_r
     /* Consider only the copy that has just been made, and those after it in the list. If it is missing, remove nothing.
      * Copies before it come from a clock that was ahead, and stay. */
     struct api_offsite_copy *own = ARENA_ARRAY(&s->step.scratch, struct api_offsite_copy, result->list.n_copies);
+    struct newest_copy newest = offsite_newest_copy(&it);
     uint32_t n = 0;
     for (uint32_t i = 0; i < result->list.n_copies; i++) {
         const struct api_offsite_copy *copy = &result->list.copies[i];
-        if (!str_eq(copy->cluster_id, lane->work->cluster) || !str_eq(copy->series, it.stored.series)) continue;
-        if (n || str_has_prefix(copy->id, it.api->copy_id.p)) own[n++] = *copy;
+        if (!str_eq(copy->cluster_id, lane->work->cluster) || !str_eq(copy->series, newest.series)) continue;
+        if (n || str_has_prefix(copy->id, newest.id.p)) own[n++] = *copy;
     }
 
-    struct offsite_work work = { .task = OFFSITE_FORGET, .item = it.key };
-    work.names = ARENA_ARRAY(&s->step.scratch, struct str, n);
-    uint32_t n_old = retention_select(own, n, &it.policy, it.zone, work.names);
+    struct str *ids = ARENA_ARRAY(&s->step.scratch, struct str, n);
+    uint32_t n_ids = retention_select(own, n, &it.policy, it.zone, ids), n_old = 0;
+    for (uint32_t i = 0, k = 0; k < n_ids; i++) {
+        if (!str_eq(own[i].id, ids[k])) continue;
+        k++;
 
-    /* Keep the last dump that is known to load. */
-    for (uint32_t i = 0; i < n_old; i++)
-        if (!it.api->loaded_copy_id.n || !str_has_prefix(work.names[i], it.api->loaded_copy_id.p))
-            work.names[work.n_names++] = work.names[i];
+        /* Keep the last dump that is known to load. */
+        if (!it.api->loaded_copy_id.n || !str_has_prefix(own[i].id, it.api->loaded_copy_id.p)) own[n_old++] = own[i];
+    }
+
+    struct offsite_work work = offsite_work_of_removal(own, n_old, &s->step.scratch);
+    work.item = it.key;
     if (work.n_names)
         lane_start(s, lane, work, CLEANUP_LIMIT_MS, on_cleaned);
     else
@@ -163,7 +168,7 @@ static void start_listing(struct sched *s, struct lane *lane, const struct item 
 
     /* List all series of the state, because a rival has its own. */
     if (it->api->job)
-        work.series = it->stored.series;
+        work.series = offsite_newest_copy(it).series;
     else
         s->offsite->listed_state_ms = it->api->copied_ms;
     lane_start(s, lane, work, CLEANUP_LIMIT_MS, on_listed);

@@ -342,6 +342,7 @@ bool transfer_admit(struct sched *s, const struct transfer_request *r, struct tr
                                     .follows_job = !r->task,
                                     .gives_way = r->gives_way,
                                     .queued_ms = r->queued_ms,
+                                    .backup = r->backup,
                                     .on_end = r->on_end };
     THRIFT_SET(&ret->api, instance, r->instance);
     THRIFT_SET(&ret->api, kind, r->kind);

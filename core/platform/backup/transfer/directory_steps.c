@@ -254,6 +254,7 @@ bool directory_launch_side(struct sched *s, struct operation *op)
                                   .side = api->kind == API_TRANSFER_KIND_EXPORT ? SIDE_SENDER : SIDE_RECEIVER,
                                   .copy_bytes = transfer_copy_bytes(api),
                                   .is_live = t->is_live,
+                                  .backup = t->backup,
                                   .for_docker = d && d->for_docker };
     download_store_key(s);
     copy_launch_on(s, op, o, task);

@@ -58,6 +58,7 @@ bool dump_launch_sender(struct sched *s, struct operation *op)
     const struct launch_plan *plan = config_plan(config);
     struct transfer_task task = task_beside(op, server, SIDE_SENDER, dump_save_script(plan, dump, a));
     task.dump.cover_script = dump_cover_script(plan, dump, upgrade ? DUMPS_LOADER : DUMPS_INSTANCE, a);
+    task.backup = transfer_of(op)->backup;
     return launch_beside(s, op, v, task);
 }
 

@@ -44,6 +44,7 @@ void transfer_on_report(struct sched *s, const struct transfer_report *r)
     struct api_volume_transfer *api = &t->listed.api;
     struct str text = r->text;
     if (r->kind == REPORT_DONE) {
+        if (t->backup.is_backup) take_marked(op, &text, TRANSFER_LACKS_MARK, SIZE_MAX, &api->lacks);
         take_marked(op, &text, TRANSFER_LAYOUT_MARK, TRANSFER_LAYOUT_BYTES, &t->copied_layout);
         take_marked(op, &text, DUMP_DIRECTORIES_MARK, DUMP_DIRECTORIES_BYTES, &t->dumped_directories);
     }

@@ -186,6 +186,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     t->upgrade = order->upgrade;
     t->is_part_of_upgrade = order->is_part_of_upgrade;
     t->on_end = order->on_end;
+    t->backup = order->backup;
     transfer_keep_idle(s, t);
 
     if (api->source_id.p && !api->shared)

@@ -89,12 +89,13 @@ struct transfer_request {
     bool is_expendable; /* a backup that gives way to any other transfer of its data */
     /* Called once, in the step of the outcome, and only under this leader. It must not begin or end an operation. */
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
-    bool gives_way;          /* a scheduled backup that has not done so yet */
-    int64_t queued_ms;       /* since when a backup has had its place in the queue of the lock; 0: it has had none */
-    struct str volume_id;    /* the spare that is exported or used */
-    struct str copy_id;      /* the off-site copy that is exported; the leader reports for the sender */
-    bool accepts_incomplete; /* of a switch */
-    struct str host;         /* the target of a move */
+    bool gives_way;    /* a scheduled backup that has not done so yet */
+    int64_t queued_ms; /* since when a backup has had its place in the queue of the lock; 0: it has had none */
+    struct backup_terms backup;
+    struct str volume_id;               /* the spare that is exported or used */
+    struct str copy_id;                 /* the off-site copy that is exported; the leader reports for the sender */
+    bool accepts_incomplete;            /* of a switch */
+    struct str host;                    /* the target of a move */
     const struct api_task_config *task; /* of an import: a validated config in place of the stored one */
     /* The job of `task`, if the user may deploy it. Only then can that config load a dump. */
     const struct api_job_configuration *new_job;

@@ -33,6 +33,7 @@ struct transfer_order {
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
     const struct upgrade_hooks *upgrade; /* may be NULL */
     bool is_part_of_upgrade;
+    struct backup_terms backup;
 };
 
 struct side {
@@ -81,6 +82,7 @@ struct transfer {
     struct api_job_configuration *new_job; /* may be NULL */
     struct str copied_layout;              /* of an imported archive: layout_text() */
     struct str dumped_directories;         /* loader_options.directories */
+    struct backup_terms backup;
     transfer_deployer *deploy;
 
     /* Of an upgrade, until its dump is off-site. */

@@ -21,6 +21,7 @@ static struct transfer_task task_for(const struct transfer *t, enum transfer_sid
                                    .side = side,
                                    .copy_bytes = transfer_copy_bytes(&t->listed.api),
                                    .is_live = t->is_live,
+                                   .backup = t->backup,
                                    .verifies = t->listed.api.kind == API_TRANSFER_KIND_MOVE,
                                    .for_docker = v->for_docker };
 }

@@ -18,7 +18,9 @@ aurora_transfer() {
         esac
 
         "$engine" image inspect "$image" >/dev/null 2>&1 || head -c 10240 /dev/zero | "$engine" import - "$image"
-        for variable in URL TICKET FILL_MB BYTES LIVE VERIFY DOCKER LAYOUT; do set -- "$@" "--env=AURORA_TRANSFER_$variable"; done
+        for variable in URL TICKET FILL_MB BYTES LIVE VERIFY DOCKER LAYOUT BACKUP; do
+            set -- "$@" "--env=AURORA_TRANSFER_$variable"
+        done
         # shellcheck disable=SC2093 # the first engine that responds is used
         exec "$engine" run --rm "--name=$name" --network=host "--volume=$directory:/volume" "$@" "$image" \
             --as-aurora-volume /volume
