@@ -187,6 +187,13 @@ static void avoid_second_writer(struct draft *d, const struct node *object)
     }
 }
 
+static bool has_backup_field(const struct api_task_config *task)
+{
+    for (uint32_t i = 0; i < task->n_metadata; i++)
+        if (metadata_is_directory_policy(&task->metadata[i])) return true;
+    return task_option(task, OPTION_DATA_BACKUP).p != NULL;
+}
+
 static void complete_lifecycle(struct draft *d, const struct node *object)
 {
     struct api_task_config *task = d->task;
@@ -211,7 +218,7 @@ static void complete_lifecycle(struct draft *d, const struct node *object)
     else if (task->is_service && task_option(task, OPTION_RETRY_DELAY).p)
         report_warning(d->report, node_member(object, "retry_delay"),
                        "field \"retry_delay\" has no effect on a service");
-    if (!is_cron && task_option(task, OPTION_TIME_ZONE).p && !task_option(task, OPTION_DATA_BACKUP).p)
+    if (!is_cron && task_option(task, OPTION_TIME_ZONE).p && !has_backup_field(task))
         report_warning(d->report, node_member(object, "time_zone"),
                        "field \"time_zone\" has no effect without \"cron\"");
     if (!is_cron && d->job->has_cron_collision_policy) {
