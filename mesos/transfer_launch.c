@@ -77,6 +77,9 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
     if (t->copy_bytes) set_variable(e, TRANSFER_BYTES, arena_strf(a, "%lld", (long long)t->copy_bytes), a);
     if (t->is_live) set_variable(e, TRANSFER_LIVE, STR("1"), a);
     if (t->backup.is_backup) set_variable(e, TRANSFER_BACKUP, STR("1"), a);
+    if (t->backup.excluded.n) set_variable(e, TRANSFER_EXCLUDE, t->backup.excluded, a);
+    if (t->backup.takes_listing)
+        set_variable(e, TRANSFER_LISTING, arena_strf(a, "%lld", (long long)t->backup.known_listing), a);
     if (t->verifies) set_variable(e, TRANSFER_VERIFY, STR("1"), a);
     if (t->for_docker) set_variable(e, TRANSFER_DOCKER, STR("1"), a);
     if (t->layout.n) set_variable(e, TRANSFER_LAYOUT, t->layout, a);

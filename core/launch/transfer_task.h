@@ -21,10 +21,15 @@ enum { TRANSFER_LAYOUT_BYTES = 32 << 10 };
 /* In the last report of a backup's sender, this precedes the files that it has omitted, each with the reason. */
 #define TRANSFER_LACKS_MARK "\naurora-lacks: "
 enum { TRANSFER_LACKS_BYTES = 2048 };
+/* After those, this precedes the digest of the listing that it has copied. */
+#define TRANSFER_LISTING_MARK "\naurora-listing: "
 
 /* What the sender of an off-site backup is told. It saves all that it can, and reports the rest. */
 struct backup_terms {
     bool is_backup;
+    struct str excluded;   /* paths below the top, each before a newline; may be unset */
+    bool takes_listing;    /* it reports a digest of its listing, unless it is of release 0.11.0 or earlier */
+    int64_t known_listing; /* it sends no byte if that digest equals this one; 0: none is known */
 };
 
 enum transfer_side { SIDE_SENDER, SIDE_RECEIVER, TRANSFER_SIDES };

@@ -189,6 +189,11 @@ static const char *copy_data(struct offsite_run *run, struct restic *r, struct b
         buf_add(head, h->piece.data, h->piece.len);
     }
     if (status == RELAY_FAILED) return INTERRUPTED;
+
+    /* The sender has found no change, so restic is not needed. */
+    if (run->work->may_be_empty && status == RELAY_EOF && !head->len)
+        return handover_ask(h, HANDOVER_DONE, NULL) == RELAY_OK ? NULL : INTERRUPTED;
+
     struct archive_sum sum = { 0 };
     archive_sum_add(&sum, head->data, head->len);
     run->result.is_dump = sum.is_dump;

@@ -256,6 +256,7 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
     task.directory = arena_str(a, task.directory);
     const struct api_persistent_volume *stored = store_volume(s->store, task.volume_id);
     if (stored) task.layout = layout_text(layout_of_volume(stored), a);
+    task.backup.excluded = arena_str(a, task.backup.excluded);
     task.dump.task_id = arena_str(a, task.dump.task_id);
     task.dump.script = arena_str(a, task.dump.script);
     task.dump.cover_script = arena_str(a, task.dump.cover_script);

@@ -640,7 +640,7 @@ struct OffsiteItem {
   4: bool scheduled
   /** A backup has been requested, or is in progress. */
   5: bool pending
-  /** The newest copy. Unset if this cluster has made none. */
+  /** The newest whole copy, and when it was made or last found up to date. Unset if this cluster has made none. */
   6: optional i64 copiedMs
   7: optional string copyId
   8: optional i64 bytes

@@ -209,6 +209,8 @@ struct StoredRepository {
   7: optional string cleanupError
   8: optional i64 cleanupFailedMs
   9: optional i64 cleanupFailingSinceMs
+  /** Until then, no directory is copied merely because a volume was. */
+  10: optional i64 followerRestsUntilMs
 }
 
 struct StoredOffsiteItem {
@@ -249,6 +251,10 @@ struct StoredOffsiteItem {
   /** The newest copy and its series, if that copy is incomplete. All other fields describe the newest whole one. */
   23: optional string incompleteCopyId
   24: optional string incompleteSeries
+  /** Of a directory: the digest of the listing of its newest copy. 0: unknown. */
+  25: optional i64 listing
+  /** Of a directory: the end of the last scheduled backup in its environment, if no copy has followed that. */
+  26: optional i64 rowsCopiedMs
 }
 
 /** See core/platform/network/certificates/README.md. */

@@ -9,6 +9,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+bool copy_leaves_out(const struct copy_options *o, const char *path)
+{
+    const char *name = path + strlen("./");
+    for (struct str lines = str_c(o->excluded); lines.n;) {
+        struct str excluded = str_cut(&lines, '\n');
+        if (strncmp(name, excluded.p, excluded.n) == 0 && (!name[excluded.n] || name[excluded.n] == '/')) return true;
+    }
+    return cover_includes(o->cover, path);
+}
+
 /* A host gives these to every file, so their loss is not reported. */
 static bool is_label_of_host(struct str name)
 {

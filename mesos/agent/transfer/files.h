@@ -28,6 +28,7 @@ struct copy_options {
     bool keeps_owners;         /* the process may give files away */
     const struct stat *owner;  /* gets all files that are unpacked; NULL: they keep their own */
     const char *layout;        /* TRANSFER_LAYOUT, or NULL */
+    const char *excluded;      /* TRANSFER_EXCLUDE, or NULL */
     const struct cover *cover; /* what a dump has, and the archive therefore leaves out; may be NULL */
 
     /* Outside the volume, and so opened before it becomes the root directory. */
@@ -55,6 +56,7 @@ enum loss {
 struct copy_result {
     _Atomic int64_t expected_bytes;
     uint64_t files_sum; /* of names, types, owners, modes, times and contents, in any order and with any holes */
+    int64_t listing;    /* listing.h; 0: none */
     uint64_t losses[N_LOSSES];
     char first_loss[128]; /* the name of its entry */
     char remark[256];
@@ -80,6 +82,8 @@ bool metadata_restore_top(int fd, struct archive_entry *e, const struct copy_opt
 
 /* ---- entry.c ---- */
 
+/* Whether a copy leaves out this path, which begins with "./": its dump covers it, or `exclude` names it. */
+bool copy_leaves_out(const struct copy_options *o, const char *path);
 /* Removes what could give privileges. Returns false if the whole entry is left out. */
 bool entry_make_harmless(struct archive_entry *e, struct copy_result *r);
 /* Whether it is the directory of the volume itself. */

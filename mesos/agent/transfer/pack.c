@@ -320,7 +320,7 @@ static bool pack_directory(struct packer *p)
 static bool pack_path(struct packer *p, struct surveyed *surveyed)
 {
     /* The top directory has the checksum. */
-    if (p->path.len > strlen(".") && cover_includes(p->options->cover, buf_cstr(&p->path))) return true;
+    if (p->path.len > strlen(".") && copy_leaves_out(p->options, buf_cstr(&p->path))) return true;
 
     struct archive_entry *e = archive_entry_clear(p->entry);
     int status = archive_read_disk_open(p->disk, buf_cstr(&p->path));
@@ -399,7 +399,7 @@ bool files_pack(int fd, const struct copy_options *o, struct copy_result *r)
                         .result = r };
     if (!p.entry) abort();
     if (p.writer) {
-        survey_take(&p.survey, o->cover);
+        survey_take(&p.survey, o);
         if (!o->cover) r->expected_bytes = p.survey.archive_bytes;
     }
 

@@ -4,6 +4,7 @@
 #include "mesos/agent/transfer/confine.h"
 #include "mesos/agent/transfer/dump.h"
 #include "mesos/agent/transfer/files.h"
+#include "mesos/agent/transfer/listing.h"
 #include "mesos/agent/transfer/mounts.h"
 #include "net/relay_end.h"
 
@@ -72,6 +73,20 @@ static void take_in_waiting_files(const char *directory, struct arena *a)
                  arena_textf(a, "%s/" IMAGE_VOLUMES_DIRECTORY, directory));
 }
 
+static bool pack_if_changed(int fd, const struct copy_options *o, struct copy_result *r)
+{
+    int64_t known;
+    if (!text_parse_i64(str_c(getenv(TRANSFER_LISTING)), &known)) return files_pack(fd, o, r);
+
+    struct listing listing = listing_take(o);
+    if (listing.digest && listing.digest == known) {
+        r->listing = known;
+        return true;
+    }
+    r->listing = listing_settle(listing);
+    return files_pack(fd, o, r);
+}
+
 static bool copy_files(struct copier *c, const char *directory, int fd)
 {
     const struct copy_options *o = &c->options;
@@ -86,7 +101,7 @@ static bool copy_files(struct copier *c, const char *directory, int fd)
     if (is_dump) return o->size_mb ? dump_load(fd, directory, o, c->result) : dump_save(fd, directory, o, c->result);
 
     if (!confine_to_volume(directory, &c->options, c->result)) return false;
-    if (!o->size_mb) return files_pack(fd, o, c->result);
+    if (!o->size_mb) return pack_if_changed(fd, o, c->result);
     if (!files_unpack(fd, o, c->result) || !mounts_show_files(o, c->result)) return false;
     return !o->verifies || files_pack(-1, o, c->result);
 }
@@ -165,6 +180,7 @@ static bool report_success(struct copier *c)
     if (*r->directories) buf_addf(&text, DUMP_DIRECTORIES_MARK "%s", r->directories);
     if (*r->layout) buf_addf(&text, TRANSFER_LAYOUT_MARK "%s", r->layout);
     if (*r->lacks && c->options.is_backup) buf_addf(&text, TRANSFER_LACKS_MARK "%s", r->lacks);
+    if (r->listing) buf_addf(&text, TRANSFER_LISTING_MARK "%lld", (long long)r->listing);
     bool ok = relay_finish(&c->relay, r->files_sum, buf_cstr(&text));
     buf_release(&text);
     return ok;
@@ -197,6 +213,7 @@ int transfer_program(int argc, char **argv)
                                      .verifies = getenv(TRANSFER_VERIFY) != NULL,
                                      .for_docker = getenv(TRANSFER_DOCKER) != NULL,
                                      .layout = getenv(TRANSFER_LAYOUT),
+                                     .excluded = getenv(TRANSFER_EXCLUDE),
                                      .keeps_owners = geteuid() == 0 } };
     if (!c.url || !ticket || (size && !text_parse_i64(str_c(size), &c.options.size_mb))) {
         (void)fputs("aurora-volume: the scheduler runs this on agents, for 'aurora volume'.\n", stderr);

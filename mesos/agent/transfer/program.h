@@ -20,6 +20,10 @@
 #define TRANSFER_DOCKER "AURORA_TRANSFER_DOCKER"
 /* Which directory of the volume each path of its job shows: layout_text() of core/volumes/layout.h. */
 #define TRANSFER_LAYOUT "AURORA_TRANSFER_LAYOUT"
+/* For the sender of a backup: the paths that it leaves out, each before a newline. */
+#define TRANSFER_EXCLUDE "AURORA_TRANSFER_EXCLUDE"
+/* For the same: it reports the digest of its listing (listing.h), and sends nothing if that equals this number. */
+#define TRANSFER_LISTING "AURORA_TRANSFER_LISTING"
 /* Only for a dump: the script, and the id and the kind of launch of the task in which it runs. mesos-local adds that
  * task's AURORA_TRANSFER_PID and _OWNER, or its AURORA_TRANSFER_CONTAINER and _ENGINE. */
 #define TRANSFER_SCRIPT "AURORA_TRANSFER_SCRIPT"

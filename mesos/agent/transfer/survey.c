@@ -37,7 +37,7 @@ static uint64_t created_ns(const char *path)
 static int add_entry(const char *path, const struct stat *st, int type, struct FTW *at)
 {
     struct survey *s = current;
-    if (at->level > 0 && cover_includes(s->cover, path)) return FTW_SKIP_SUBTREE;
+    if (at->level > 0 && copy_leaves_out(s->options, path)) return FTW_SKIP_SUBTREE;
 
     bool is_file = type == FTW_F && S_ISREG(st->st_mode), is_subdirectory = type == FTW_D && at->level > 0;
     s->archive_bytes += HEADER_BYTES;
@@ -81,9 +81,9 @@ static int compare_ages(const void *left, const void *right, void *survey)
     return compare_paths(left, right, survey);
 }
 
-void survey_take(struct survey *s, const struct cover *cover)
+void survey_take(struct survey *s, const struct copy_options *o)
 {
-    *s = (struct survey){ .max_bytes = allowed_bytes(), .cover = cover };
+    *s = (struct survey){ .max_bytes = allowed_bytes(), .options = o };
     current = s;
     if (nftw(".", add_entry, OPEN_DIRECTORIES, FTW_PHYS | FTW_ACTIONRETVAL) != 0) s->archive_bytes = 0;
     current = NULL;

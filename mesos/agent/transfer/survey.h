@@ -5,7 +5,7 @@
 #ifndef AURORA_MESOS_AGENT_TRANSFER_SURVEY_H
 #define AURORA_MESOS_AGENT_TRANSFER_SURVEY_H
 
-#include "mesos/agent/transfer/cover.h"
+#include "mesos/agent/transfer/files.h"
 
 #include "core/base/buf.h"
 
@@ -32,12 +32,12 @@ struct survey {
     struct buf memory; /* of the entries */
     struct buf paths;  /* each ends with NUL */
     size_t max_bytes;  /* of both */
-    const struct cover *cover;
+    const struct copy_options *options;
 };
 
 /* Lists the working directory, oldest first. After an error or at the limit of memory, the rest is left out, but no
- * entry lacks its parents. It skips `cover`, which may be NULL. */
-void survey_take(struct survey *s, const struct cover *cover);
+ * entry lacks its parents. It skips what the copy leaves out. */
+void survey_take(struct survey *s, const struct copy_options *o);
 const char *survey_path(const struct survey *s, const struct surveyed *e);
 
 void survey_sort_by_path(struct survey *s);

@@ -37,6 +37,7 @@ struct process {
     struct str id;          /* unset: the slot is free */
     struct str transfer_id; /* unset: it is an instance */
     struct str volume_id;
+    int64_t busy_until_ms;
     int state;
     bool is_reported;
 };
@@ -63,6 +64,11 @@ static struct world {
     enum transfer_content content;
     const char *lacks; /* what senders omit, or NULL */
     uint32_t n_notes;
+
+    struct backup_terms terms;  /* of the last sender */
+    int64_t listing, upload_ms; /* of each shared directory; a listing of 0 is that of an old agent */
+    int64_t known_listing;      /* that the last sender of a directory was told */
+    int directory_copies;
 } w;
 
 #define ATTEMPTS (w.started[OFFSITE_COPY_DATA])
@@ -90,8 +96,10 @@ static void end_process(struct process *p, int state)
 
 static void take_launch(const struct effect *e)
 {
-    for (uint32_t i = 0; i < e->launch.n_tasks; i++, w.starts++)
-        start_process(e->launch.tasks[i].task->id)->volume_id = w.disks[e->launch.tasks[i].volume->index - MOST].id;
+    for (uint32_t i = 0; i < e->launch.n_tasks; i++, w.starts++) {
+        struct process *p = start_process(e->launch.tasks[i].task->id);
+        if (e->launch.tasks[i].volume) p->volume_id = w.disks[e->launch.tasks[i].volume->index - MOST].id;
+    }
 
     for (uint32_t i = 0; i < e->launch.n_volume_operations; i++) {
         const struct volume_operation *op = &e->launch.volume_operations[i];
@@ -104,7 +112,14 @@ static void take_launch(const struct effect *e)
             d->is_created = true;
         } else if (op->transfer) {
             struct str id = arena_str(&w.arena, op->transfer->transfer_id);
-            start_process(transfer_task_id(id, SIDE_SENDER, &w.arena))->transfer_id = id;
+            struct process *p = start_process(transfer_task_id(id, SIDE_SENDER, &w.arena));
+            p->transfer_id = id;
+            w.terms = op->transfer->backup;
+            w.terms.excluded = arena_str(&w.arena, w.terms.excluded);
+            if (op->transfer->directory.p) w.known_listing = w.terms.known_listing;
+            if (op->transfer->directory.p) p->busy_until_ms = w.rig.now_ms + w.upload_ms;
+        } else if (op->check.script.p) {
+            end_process(start_process(op->check.task_id), RIG_FINISHED);
         } else {
             w.disks[op->volume.index - MOST].is_created = false;
         }
@@ -136,6 +151,8 @@ static void report_side(struct str id, enum transfer_side side, enum report_kind
     };
     r.content = w.content;
     if (kind == REPORT_DONE && side == SIDE_SENDER && w.lacks) r.text = str_c(TEXT(TRANSFER_LACKS_MARK "%s", w.lacks));
+    if (kind == REPORT_DONE && side == SIDE_SENDER && w.listing)
+        r.text = arena_strf(&w.arena, TRANSFER_LISTING_MARK "%lld", (long long)w.listing);
     if (kind == REPORT_FAILED) r.text = STR("private.txt is unreadable");
     rig_step(&w.rig, &(struct sched_event){ .type = EV_TRANSFER, .transfer = &r });
 }
@@ -143,7 +160,8 @@ static void report_side(struct str id, enum transfer_side side, enum report_kind
 static void run_process(struct process *p)
 {
     if (p->transfer_id.p && p->state == RIG_RUNNING) {
-        enum report_kind kind = w.behavior[OFFSITE_COPY_DATA] == HANGS ? REPORT_ALIVE : REPORT_DONE;
+        bool is_busy = w.behavior[OFFSITE_COPY_DATA] == HANGS || w.rig.now_ms < p->busy_until_ms;
+        enum report_kind kind = is_busy ? REPORT_ALIVE : REPORT_DONE;
         report_side(p->transfer_id, SIDE_SENDER, w.behavior[OFFSITE_COPY_DATA] == FAILS ? REPORT_FAILED : kind);
         report_side(p->transfer_id, SIDE_RECEIVER, kind);
         rig_run(&w.rig, 1);
@@ -210,6 +228,12 @@ static void add_copy(struct str cluster, struct str series, int64_t time_ms)
 static void perform(const struct offsite_work *work, struct offsite_result *result)
 {
     if (!work->series.p) result->rival = w.rival;
+    if (work->task == OFFSITE_COPY_DATA && str_has_prefix(work->item, "directory/")) {
+        if (work->may_be_empty && w.listing == w.known_listing)
+            result->copy_id = (struct str){ 0 };
+        else
+            w.directory_copies++;
+    }
     if (!str_eq(work->item, STR(VOLUME))) return;
     if (work->task == OFFSITE_COPY_DATA) {
         add_copy(work->cluster, work->series, wall_ms());
@@ -312,9 +336,8 @@ static const char *call(const char *method, const char *arguments)
     return rig_answer(&w.rig, rig_call_json(&w.rig, method, json(arguments)));
 }
 
-static const char *deploy(const char *backup, const char *more)
+static const char *deploy_file(const char *file)
 {
-    const char *file = TEXT("{'job':'role/prod/db','command':'x','data':{'size':10,'backup':%s}%s}", backup, more);
     struct jobspec spec;
     struct jobspec_report report = { .arena = &w.arena };
     if (!jobspec_read_file(str_c(json(file)), &spec, &report)) return report.error.text.p;
@@ -325,6 +348,11 @@ static const char *deploy(const char *backup, const char *more)
     const char *answer = TEXT("%s", rig_answer(&w.rig, w.rig.reply));
     pass(3 * MINUTE);
     return answer;
+}
+
+static const char *deploy(const char *backup, const char *more)
+{
+    return deploy_file(TEXT("{'job':'role/prod/db','command':'x','data':{'size':10,'backup':%s}%s}", backup, more));
 }
 
 static void start_release(const char *file, uint32_t n_jobs)
@@ -380,6 +408,7 @@ static int set_up(void **state)
     config.n_executors = 1;
     config.mesos_role = STR("aurora");
     config.has_mesos_role = true;
+    config.shared_storage = STR("/shared@a");
     rig_init_follower(&w.rig, &config);
     w.rig.compares_seldom = true;
     w.rig.clock_set_ms = MONDAY + 12 * HOUR - w.rig.now_ms;
@@ -1146,6 +1175,128 @@ static void bad_dumps(void **state)
     assert_says(deploy(DUMPED, ""), "may run Java Aurora");
 }
 
+/* ---------------- shared directories ---------------- */
+
+#define UPLOADS "'job':{'role':'role','environment':'prod','name':'up'},'shared':true"
+
+static const char *mount_uploads(const char *job, const char *backup)
+{
+    const char *entry = backup ? TEXT("{'mount':'up','backup':%s}", backup) : "'up'";
+    return deploy_file(TEXT("{'job':'role/%s','command':'x','storage':{'up':%s}}", job, entry));
+}
+
+/* Lets the next full hour pass, and five minutes more. */
+static void next_hour(void)
+{
+    w.rig.clock_set_ms += HOUR - (wall_ms() + MINUTE) % HOUR;
+    pass(6 * MINUTE);
+}
+
+static bool is_uploading(void)
+{
+    for (int i = 0; i < MOST; i++)
+        if (w.processes[i].id.p && w.processes[i].busy_until_ms > w.rig.now_ms) return true;
+    return false;
+}
+
+static void uploads_follow_the_rows_if_they_have_changed(void **state)
+{
+    (void)state;
+    deploy(DUMPED, "");
+    assert_string_equal(mount_uploads("prod/web", NULL), "OK");
+    mount_uploads("devel/web", NULL);
+    assert_says(call("backupVolume", "{" DB ",'instance':0}"), "OK");
+    pass(2 * MINUTE);
+    assert_int_equal(w.directory_copies, 0);
+
+    const int64_t listings[] = { 7, 7, 8, 8, 0, 0 }, copies[] = { 1, 1, 2, 2, 3, 4 };
+    for (int i = 0; i < 6; i++) {
+        w.listing = listings[i];
+        next_hour();
+        assert_int_equal(w.directory_copies, copies[i]);
+        const struct api_offsite_item *items = volumes()->offsite->items;
+        assert_string_equal(items[2].job->environment.p, "prod");
+        assert_true(items[2].copied_ms > items[1].copied_ms);
+    }
+    assert_no_problem();
+}
+
+static void unchanged_uploads_are_copied_only_on_request_or_if_the_copy_is_bad(void **state)
+{
+    (void)state;
+    mount_uploads("prod/web", NULL);
+    w.listing = 7;
+    for (int i = 0; i < 4; i++) reach(3 * HOUR + 30 * MINUTE);
+    assert_int_equal(w.directory_copies, 1);
+    assert_no_problem();
+
+    assert_says(call("backupVolume", "{" UPLOADS "}"), "OK");
+    pass(2 * MINUTE);
+    assert_int_equal(w.directory_copies, 2);
+
+    w.behavior[OFFSITE_VERIFY] = FAILS;
+    for (int i = 0; i < 7; i++) reach(3 * HOUR + 30 * MINUTE);
+    assert_true(w.directory_copies > 2);
+}
+
+static void following_delays_no_backup_and_takes_a_quarter_of_the_time(void **state)
+{
+    (void)state;
+    deploy("{'cron':'*/10 * * * *','dump':'postgres'}", "");
+    mount_uploads("prod/web", NULL);
+    mount_uploads("devel/web", NULL);
+    w.upload_ms = 25 * MINUTE;
+
+    int busy_minutes = 0, dumps = 0;
+    while (!is_uploading()) pass(10 * SECOND);
+    for (int minute = 0; minute < 200; minute++) {
+        busy_minutes += is_uploading();
+        int64_t before_ms = volumes()->offsite->items[1].copied_ms;
+        pass(MINUTE);
+        int64_t copied_ms = volumes()->offsite->items[1].copied_ms;
+        dumps += copied_ms != before_ms && copied_ms % (10 * MINUTE) < 30 * SECOND;
+        if (minute == 50) fail_over();
+    }
+    assert_int_equal(dumps, 20);
+    assert_in_range(busy_minutes, 48, 52);
+
+    /* Neither another directory nor the same one waits for such a copy. */
+    while (!is_uploading()) pass(10 * SECOND);
+    w.upload_ms = 0;
+    int before = w.directory_copies;
+    assert_says(call("backupVolume", "{'job':{'role':'role','environment':'devel','name':'up'},'shared':true}"), "OK");
+    pass(MINUTE);
+    assert_true(w.directory_copies == before + 1 && is_uploading());
+    assert_says(call("backupVolume", "{" UPLOADS "}"), "OK");
+    pass(MINUTE);
+    assert_true(w.directory_copies == before + 2 && !is_uploading());
+    assert_no_problem();
+}
+
+static void a_directory_has_the_schedules_and_exclusions_of_its_jobs(void **state)
+{
+    (void)state;
+    deploy("{'cron':'0 * * * *','dump':'postgres','exclude':['tmp','a/b']}", "");
+    assert_says(mount_uploads("prod/web", "{'cron':'nightly'}"), "storage.up.backup.cron\" is invalid");
+    mount_uploads("prod/web", "{'cron':'20 5 * * *','exclude':'cache'}");
+    mount_uploads("prod/worker", "{'cron':'20 7 * * *','exclude':['cache','profile']}");
+    next_hour();
+    assert_string_equal(w.terms.excluded.p, "a/b\ntmp\n");
+    reach(3 * HOUR + 30 * MINUTE);
+    assert_int_equal(w.directory_copies, 0);
+
+    reach(5 * HOUR + 20 * MINUTE);
+    reach(7 * HOUR + 20 * MINUTE);
+    assert_int_equal(w.directory_copies, 2);
+    assert_string_equal(w.terms.excluded.p, "cache\nprofile\n");
+
+    call("stopJob", "{'job':{'role':'role','environment':'prod','name':'worker'}}");
+    mount_uploads("prod/web", "{'exclude':'cache'}");
+    next_hour();
+    assert_int_equal(w.directory_copies, 3);
+    assert_string_equal(w.terms.excluded.p, "cache\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1192,6 +1343,10 @@ int main(void)
         TEST(the_files_from_an_older_agent_are_no_dump),
         TEST(a_job_with_dumps_runs_without_a_repository),
         TEST(bad_dumps),
+        TEST(uploads_follow_the_rows_if_they_have_changed),
+        TEST(unchanged_uploads_are_copied_only_on_request_or_if_the_copy_is_bad),
+        TEST(following_delays_no_backup_and_takes_a_quarter_of_the_time),
+        TEST(a_directory_has_the_schedules_and_exclusions_of_its_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,16 +11,35 @@
 #include <assert.h>
 
 #define OPEN_LIMIT_MS (2 * MINUTE_MS)
-#define OBSTACLE_POLL_MS INT64_C(5000)
 #define REQUEST_PATIENCE_MS (10 * MINUTE_MS)
 #define STOP_WINDOW_MS (4 * HOUR_MS)
 /* Changes within this time share one copy of the state. */
 #define STATE_DELAY_MS (MINUTE_MS / 2)
 
-static struct lane *lane_of(struct sched *s, const struct item *it)
+struct lane *offsite_lane_of(struct sched *s, const struct item *it)
 {
     if (!it->api->job) return &s->offsite->lanes[LANE_STATE];
     return &s->offsite->lanes[it->instance == SHARED_DIRECTORY ? LANE_DIRECTORY : LANE_DATA];
+}
+
+static bool is_follower(const struct sched *s, const struct lane *lane)
+{
+    return lane == &s->offsite->lanes[LANE_FOLLOWER];
+}
+
+/* The lane in which a backup of the item is running, or NULL. */
+static struct lane *find_backup(struct sched *s, struct str key)
+{
+    for (struct lane *lane = &s->offsite->lanes[LANE_STATE]; lane <= &s->offsite->lanes[LANE_FOLLOWER]; lane++)
+        if (lane->work && str_eq(lane->work->item, key)) return lane;
+    return NULL;
+}
+
+static void give_way(struct sched *s, struct lane *lane)
+{
+    if (lane->has_given_way) return;
+    lane->has_given_way = true;
+    lane_cancel(s, lane, "the backup has given way");
 }
 
 struct transfer_request offsite_export_of(const struct item *it, enum api_backup_mode mode)
@@ -82,7 +101,7 @@ static int64_t scheduled_ms(const struct sched *s, struct item *it)
     return offsite_next_time(it, it->stored.served_ms);
 }
 
-static int64_t retry_ms(const struct item *it)
+int64_t offsite_retry_ms(const struct item *it)
 {
     enum { DOUBLINGS = 5 };
     if (it->stored.failures <= 0) return 0;
@@ -102,7 +121,7 @@ void offsite_note_state_change(struct sched *s)
 
 int64_t offsite_state_change_due_ms(const struct item *state)
 {
-    return state->stored.extra_due_ms ? max_i64(state->stored.extra_due_ms, retry_ms(state)) : NEVER;
+    return state->stored.extra_due_ms ? max_i64(state->stored.extra_due_ms, offsite_retry_ms(state)) : NEVER;
 }
 
 /* Returns why the item's backup cannot begin now, or an unset string if it can. */
@@ -120,7 +139,7 @@ static struct str find_obstacle(struct sched *s, struct item *it, enum api_backu
 
 /* find_obstacle() for a scheduled backup, which also skips drained hosts: a transfer would make the host DRAINING again
  * while an operator may be shutting it down. */
-static struct str find_obstacle_to_schedule(struct sched *s, struct item *it)
+struct str offsite_obstacle_to_schedule(struct sched *s, struct item *it)
 {
     const struct api_persistent_volume *v = store_volume(s->store, it->series);
     const struct api_host_attributes *host = v ? store_host(s->store, v->host) : NULL;
@@ -167,15 +186,17 @@ static void skip_late_stop(struct sched *s, struct item *it)
     /* If an attempt for this scheduled time has failed, keep its error instead of the general one below. */
     if (it->api->error.p && it->stored.failed_ms >= due_ms) return;
 
-    struct str why = find_obstacle_to_schedule(s, it);
+    struct str why = offsite_obstacle_to_schedule(s, it);
     if (!why.p) why = STR("other backups were in progress, or no scheduler was leading");
     note_failure(s, it, arena_strf(&s->step.scratch, "it could not begin within 4 hours: %.*s", STR_ARG(why)));
 }
 
 int64_t offsite_review_backup(struct sched *s, struct item *it)
 {
-    const struct lane *lane = lane_of(s, it);
-    if (lane->work && str_eq(lane->work->item, it->key)) return NEVER;
+    /* A copy that only follows a volume does not keep a user waiting. */
+    struct lane *lane = find_backup(s, it->key);
+    if (is_follower(s, lane) && it->stored.has_request && lane_runs(lane, OFFSITE_COPY_DATA)) give_way(s, lane);
+    if (lane) return NEVER;
 
     /* Repeat an interrupted backup of the state without counting a failure: every restored state shows the backup that
      * made it as running. */
@@ -189,8 +210,8 @@ int64_t offsite_review_backup(struct sched *s, struct item *it)
 
     skip_late_stop(s, it);
     int64_t due_ms = scheduled_ms(s, it);
-    if (due_ms < retry_ms(it)) due_ms = retry_ms(it);
-    if (due_ms <= s->wall_ms && find_obstacle_to_schedule(s, it).p) return s->wall_ms + OBSTACLE_POLL_MS;
+    if (due_ms < offsite_retry_ms(it)) due_ms = offsite_retry_ms(it);
+    if (due_ms <= s->wall_ms && offsite_obstacle_to_schedule(s, it).p) return s->wall_ms + OBSTACLE_POLL_MS;
     return due_ms;
 }
 
@@ -212,11 +233,37 @@ static void note_served(const struct sched *s, struct item *it, const struct lan
     struct api_stored_offsite_item *r = &it->stored;
     if (lane->began_ms >= r->replaced_ms) r->extra_due_ms = 0;
     if (r->extra_due_ms && !it->api->job) r->extra_due_ms = lane->began_ms + STATE_DELAY_MS;
+    if (lane->began_ms >= r->rows_copied_ms) r->rows_copied_ms = 0;
     THRIFT_SET(r, served_ms, lane->began_ms);
 
     /* Skip the scheduled times that passed while the instance was stopped, or a slow backup would keep it down for
      * ever. */
     if (lane->mode == API_BACKUP_MODE_STOPPED) r->served_ms = s->wall_ms;
+}
+
+/* The item's newest copy has the data as it was when the lane's backup began. */
+static void note_up_to_date(const struct sched *s, struct item *it, const struct lane *lane)
+{
+    struct api_stored_offsite_item *r = &it->stored;
+    note_served(s, it, lane);
+    r->is_running = false;
+    r->failures = 0;
+    r->uncopied_run_ms = r->put_off_ms = r->aborts = 0;
+    it->api->error = (struct str){ 0 };
+    THRIFT_SET(it->api, copied_ms, lane->began_ms);
+}
+
+/* The sender has sent nothing. That is a success only if it has found the listing of the newest copy. */
+static void note_unchanged(struct sched *s, struct item *it, const struct lane *lane)
+{
+    int64_t listing = transfer_listing(s, lane->work->transfer_id);
+    if (!listing || listing != it->stored.listing) {
+        it->stored.listing = 0;
+        note_failure(s, it, STR("the agent has sent no files"));
+        return;
+    }
+    note_up_to_date(s, it, lane);
+    logline(LOG_INFO, "offsite-unchanged", "item=%s copy=%s", it->key.p, log_value(it->api->copy_id).text);
 }
 
 static void note_success(struct sched *s, struct item *it, const struct lane *lane, const struct offsite_result *result)
@@ -225,23 +272,19 @@ static void note_success(struct sched *s, struct item *it, const struct lane *la
     bool begins_series = !str_eq(r->series, lane->work->series);
     if (it->api->job) copy_state_soon(s);
     offsite_plan_rehearsal(s, it, begins_series);
-    note_served(s, it, lane);
 
     /* Compare only copies of the same kind: a dump is much smaller than the files of its database. */
     if (!begins_series && it->api->job && it->api->dump == result->is_dump) offsite_compare_sizes(s, it, result->bytes);
     it->api->dump = it->api->has_dump = result->is_dump;
 
-    r->is_running = false;
-    r->failures = 0;
-    r->uncopied_run_ms = r->put_off_ms = r->aborts = 0;
+    note_up_to_date(s, it, lane);
+    THRIFT_SET(r, listing, transfer_listing(s, lane->work->transfer_id));
     r->incomplete_copy_id = r->incomplete_series = (struct str){ 0 };
     r->series = lane->work->series;
     r->repository_id = offsite_repository(s)->id;
     THRIFT_SET(r, needs_retention, !begins_series);
 
-    it->api->error = (struct str){ 0 };
     it->api->copy_id = result->copy_id;
-    THRIFT_SET(it->api, copied_ms, lane->began_ms);
     THRIFT_SET(it->api, bytes, result->bytes);
     stat_add(s->offsite->successes, 1);
     stat_add(s->offsite->copied_bytes, result->bytes);
@@ -258,6 +301,7 @@ static void note_incomplete(struct sched *s, struct item *it, const struct lane 
     copy_state_soon(s);
     r->incomplete_copy_id = result->copy_id;
     r->incomplete_series = lane->work->series;
+    r->listing = 0;
     THRIFT_SET(r, needs_retention, true);
 
     /* A cause that outlasts a few retries waits for the next scheduled time, since each attempt adds a copy. */
@@ -281,6 +325,7 @@ static void repeat_dump(struct sched *s, struct item *it, const struct lane *lan
 static void on_copied(struct sched *s, struct lane *lane, const struct offsite_result *result)
 {
     struct item it;
+    if (is_follower(s, lane)) offsite_rest_follower(s);
     if (!offsite_find_item(s, lane->work->item, &it)) return;
 
     const struct api_volume_transfer *t = transfer_find(s, lane->work->transfer_id);
@@ -293,6 +338,8 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
         if (t && t->has_stopped) it.stored.extra_due_ms = 0;
         note_failure(s, &it, result->error);
         if (lane->has_timed_out && it.api->job) offsite_keep_uploads(s, &it);
+    } else if (!result->copy_id.p) {
+        note_unchanged(s, &it, lane);
     } else if (result->lacks.p) {
         note_incomplete(s, &it, lane, result);
     } else {
@@ -301,6 +348,9 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
         note_success(s, &it, lane, result);
     }
     offsite_save_item(s, &it);
+
+    bool has_saved_rows = !result->error.p && it.api->kind == API_OFFSITE_KIND_VOLUME;
+    if (has_saved_rows && lane->is_scheduled) offsite_note_rows_copied(s, it.api->job);
 }
 
 /* ---------------- the copy ---------------- */
@@ -308,10 +358,33 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
 /* Ends restic at once if the dump has given way. It might otherwise be busy with a slow upload. */
 static void on_transfer_end(struct sched *s, const struct api_volume_transfer *t)
 {
-    struct lane *lane = &s->offsite->lanes[t->shared ? LANE_DIRECTORY : LANE_DATA];
-    if (!lane->work || !str_eq(lane->work->transfer_id, t->id) || !transfer_has_given_way(s, t->id)) return;
-    lane->has_given_way = true;
-    lane_cancel(s, lane, "the dump has given way");
+    struct lane *lane = find_backup(s, offsite_key(t->job, t->instance, &s->step.scratch));
+    if (lane && str_eq(lane->work->transfer_id, t->id) && transfer_has_given_way(s, t->id)) give_way(s, lane);
+}
+
+/* The digest with which the sender may prove that no copy is needed, or 0. */
+static int64_t trusted_listing(const struct lane *lane, const struct item *it)
+{
+    /* A user gets a new copy in any case, and so does data whose copy cannot be read back. */
+    if (lane->is_requested || it->api->verify_error.p) return 0;
+    return it->api->copy_id.p && str_eq(it->stored.series, it->series) ? it->stored.listing : 0;
+}
+
+static struct backup_terms terms_of(struct sched *s, const struct lane *lane, const struct item *it)
+{
+    /* They travel in one variable. A path that does not fit there is copied. */
+    enum { MOST_BYTES = 64 << 10 };
+    struct buf lines = { 0 };
+    for (uint32_t i = 0; i < it->policy.n_exclude; i++) {
+        struct str path = it->policy.exclude[i];
+        if (path.n && !memchr(path.p, '\n', path.n) && lines.len + path.n < MOST_BYTES)
+            buf_addf(&lines, "%.*s\n", STR_ARG(path));
+    }
+
+    return (struct backup_terms){ .is_backup = true,
+                                  .excluded = buf_take(&lines, &s->step.scratch),
+                                  .takes_listing = it->instance == SHARED_DIRECTORY,
+                                  .known_listing = trusted_listing(lane, it) };
 }
 
 static void begin_copy(struct sched *s, struct lane *lane, struct item *it)
@@ -325,21 +398,24 @@ static void begin_copy(struct sched *s, struct lane *lane, struct item *it)
         request.gives_way = offsite_gives_way(s, it, lane->is_requested);
         request.queued_ms = it->stored.put_off_ms;
         request.on_end = on_transfer_end;
-        request.backup.is_backup = true;
+        request.backup = terms_of(s, lane, it);
+        request.yields_room = is_follower(s, lane);
 
         /* The user who has replaced the data may be about to undo that. */
-        request.is_expendable = it->stored.extra_due_ms && !lane->is_requested;
+        request.is_expendable = (it->stored.extra_due_ms && !lane->is_requested) || is_follower(s, lane);
         const struct api_volume_transfer *t = transfer_start(s, &request, &refusal);
         assert(t); /* find_obstacle() has checked that the transfer is possible */
         offsite_leave_queue(s, it);
         work.task = OFFSITE_COPY_DATA;
         work.transfer_id = t->id;
+        work.may_be_empty = request.backup.known_listing != 0;
     }
     if (it->api->kind == API_OFFSITE_KIND_VOLUME) work.job = job_key_text(it->api->job, &s->step.scratch);
 
     /* Mark the scheduled time as served before the instance stops, so that a series of leaders that crash cannot stop
      * it repeatedly. */
     lane->began_ms = s->wall_ms;
+    lane->is_scheduled = scheduled_ms(s, it) <= s->wall_ms;
     lane->served_before_ms = it->stored.served_ms;
     if (lane->mode == API_BACKUP_MODE_STOPPED) THRIFT_SET(&it->stored, served_ms, s->wall_ms);
     lane_start(s, lane, work, it->policy.time_limit_secs * INT64_C(1000), on_copied);
@@ -368,8 +444,9 @@ static void remember_repository(struct sched *s, const struct offsite_result *re
 
 static bool may_go_on(struct sched *s, const struct lane *lane, struct item *it)
 {
+    if (is_follower(s, lane)) return offsite_follow_due_ms(s, it) <= s->wall_ms;
     if (lane->is_requested) return !find_obstacle(s, it, lane->mode, true).p;
-    return it->policy.mode == lane->mode && scheduled_ms(s, it) <= s->wall_ms && !find_obstacle_to_schedule(s, it).p;
+    return it->policy.mode == lane->mode && scheduled_ms(s, it) <= s->wall_ms && !offsite_obstacle_to_schedule(s, it).p;
 }
 
 static void on_opened(struct sched *s, struct lane *lane, const struct offsite_result *result)
@@ -380,12 +457,14 @@ static void on_opened(struct sched *s, struct lane *lane, const struct offsite_r
 
     /* Let this backup serve a request that arrived during the check of the repository. A request for the state is kept:
      * that copy must follow the requested data, and marks the end of backupOffsite. */
-    if (it.api->job && it.stored.has_request && it.stored.request == lane->mode && !result->error.p) {
+    bool may_serve = it.api->job && !is_follower(s, lane) && !result->error.p;
+    if (may_serve && it.stored.has_request && it.stored.request == lane->mode) {
         it.stored.has_request = false;
         lane->is_requested = true;
     }
 
     if (result->error.p) {
+        if (is_follower(s, lane)) offsite_rest_follower(s);
         note_failure(s, &it, result->error);
     } else if (may_go_on(s, lane, &it)) {
         begin_copy(s, lane, &it);
@@ -397,10 +476,11 @@ static void on_opened(struct sched *s, struct lane *lane, const struct offsite_r
     offsite_save_item(s, &it);
 }
 
-void offsite_start_backup(struct sched *s, struct item *it)
+void offsite_start_backup(struct sched *s, struct lane *lane, struct item *it)
 {
-    struct lane *lane = lane_of(s, it);
     assert(!lane->work);
+    assert(!find_backup(s, it->key));
+    lane->opened_ms = s->mono_ms;
     lane->is_requested = it->stored.has_request;
     lane->mode = lane->is_requested ? it->stored.request : it->policy.mode;
     it->stored.has_request = false;

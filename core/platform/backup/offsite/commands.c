@@ -30,21 +30,41 @@ static bool target_ok(struct command *c, const struct api_job_key *job, int32_t 
     return REJECT(c, "job (role/environment/name) is required, with instance (from 0) or shared.");
 }
 
-bool offsite_accepts_config(struct command *c, const struct api_task_config *task)
+/* `cron` may be unset. */
+static bool schedule_ok(struct command *c, const struct api_task_config *task, const char *field, struct str cron)
 {
-    const struct api_backup_policy *p = task_backup_policy(task, c->a);
-    if (!p) return true;
-
     struct schedule schedule;
     struct api_job_configuration job = job_of_tasks(task, 1);
-    if (p->cron.p && schedule_parse(p->cron, &schedule) != 0)
-        return REJECT(c, "Field \"data.backup.cron\" is invalid (got \"%s\"). %s", p->cron.p,
-                      schedule_problem(p->cron));
-    if (p->cron.p && !schedule_has_days(&schedule))
-        return REJECT(c, "Field \"data.backup.cron\" selects no day (got \"%s\").", p->cron.p);
+    if (cron.p && schedule_parse(cron, &schedule) != 0)
+        return REJECT(c, "Field \"%s\" is invalid (got \"%s\"). %s", field, cron.p, schedule_problem(cron));
+    if (cron.p && !schedule_has_days(&schedule))
+        return REJECT(c, "Field \"%s\" selects no day (got \"%s\").", field, cron.p);
     if (!cron_zone_of(c->s, &job))
         return REJECT(c, "Field \"time_zone\" must be a zone such as Europe/Berlin (got \"%s\").",
                       task_option(task, OPTION_TIME_ZONE).p);
+    return true;
+}
+
+static bool schedules_of_directories_ok(struct command *c, const struct api_task_config *task)
+{
+    for (uint32_t i = 0; i < task->n_metadata; i++) {
+        if (!metadata_is_directory_policy(&task->metadata[i])) continue;
+        struct str key = task->metadata[i].key;
+        struct str name = { key.p + strlen(OPTION_DIRECTORY_BACKUP),
+                            key.n - (uint32_t)strlen(OPTION_DIRECTORY_BACKUP) };
+        const struct api_directory_policy *p = task_directory_policy(task, name, c->a);
+        if (p && !schedule_ok(c, task, arena_textf(c->a, "storage.%.*s.backup.cron", STR_ARG(name)), p->cron))
+            return false;
+    }
+    return true;
+}
+
+bool offsite_accepts_config(struct command *c, const struct api_task_config *task)
+{
+    if (!schedules_of_directories_ok(c, task)) return false;
+    const struct api_backup_policy *p = task_backup_policy(task, c->a);
+    if (!p) return true;
+    if (!schedule_ok(c, task, "data.backup.cron", p->cron)) return false;
     if (c->is_import) return true;
 
     /* Only warn if nothing would be copied, so that one job file serves a trial, a rehearsal and the real cluster. */

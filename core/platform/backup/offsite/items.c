@@ -1,6 +1,7 @@
 /* The records of the repository and of items, and the policy of each item. */
 #include "core/platform/backup/offsite/offsite_impl.h"
 
+#include "core/base/order.h"
 #include "core/cron/cron.h"
 #include "core/record/record.h"
 #include "core/store/volume_records.h"
@@ -9,8 +10,7 @@
 
 #include <stdio.h>
 
-/* Copy directories at 03:30, after the usual database backup, so that every file that a saved row names is saved
- * too. */
+/* For a directory without a schedule of its own. It also follows the backups of its environment: follower.c. */
 #define DIRECTORY_CRON "30 3 * * *"
 #define STATE_CRON "0 * * * *"
 
@@ -155,6 +155,7 @@ static void examine_directory(struct sched *s, struct item *it)
     it->policy.cron = STR(DIRECTORY_CRON);
     it->policy.mode = API_BACKUP_MODE_RUNNING;
     it->policy.time_limit_secs = DIRECTORY_LIMIT_SECS;
+    if (d) offsite_read_directory_policy(s, d, it);
 }
 
 static void examine_state(struct sched *s, struct item *it)
@@ -164,11 +165,21 @@ static void examine_state(struct sched *s, struct item *it)
     it->policy.keep_hours = 24;
 }
 
+static int64_t next_time_of(const struct schedule *schedule, const struct zone *zone, int64_t after_ms)
+{
+    int64_t ms = schedule_next(schedule, zone, after_ms);
+    return ms < 0 ? NEVER : ms;
+}
+
 int64_t offsite_next_time(const struct item *it, int64_t after_ms)
 {
     if ((!it->policy.cron.p && !it->has_run_schedule) || after_ms == NEVER) return NEVER;
-    int64_t ms = schedule_next(&it->schedule, it->zone, after_ms);
-    return ms < 0 ? NEVER : ms;
+    if (!it->n_own_schedules) return next_time_of(&it->schedule, it->zone, after_ms);
+
+    int64_t first_ms = NEVER;
+    for (const struct zoned_schedule *own = it->own_schedules; own < it->own_schedules + it->n_own_schedules; own++)
+        first_ms = min_i64(first_ms, next_time_of(&own->schedule, own->zone, after_ms));
+    return first_ms;
 }
 
 /* ---------------- bringing a record up to date ---------------- */
@@ -192,7 +203,7 @@ static void clamp_times(const struct sched *s, struct item *it)
     struct api_stored_offsite_item *r = &it->stored;
     int64_t *times[] = { &r->scheduled_since_ms, &r->served_ms,       &r->requested_ms,    &r->failed_ms,
                          &r->verify_attempt_ms,  &r->uncopied_run_ms, &it->api->copied_ms, &r->replaced_ms,
-                         &r->extra_due_ms,       &r->dumped_since_ms, &it->api->loaded_ms };
+                         &r->extra_due_ms,       &r->dumped_since_ms, &it->api->loaded_ms, &r->rows_copied_ms };
     for (size_t i = 0; i < sizeof(times) / sizeof(*times); i++)
         if (*times[i] < 0 || *times[i] > s->wall_ms + HOUR_MS) *times[i] = s->wall_ms;
 }
@@ -205,6 +216,7 @@ static void offsite_forget_copy(struct item *it)
     it->api->loaded_copy_id = it->api->load_error = it->api->load_skipped = (struct str){ 0 };
     it->api->loaded_ms = it->api->load_duration_ms = it->stored.dumped_since_ms = 0;
     it->api->dump = it->stored.needs_retention = false;
+    it->stored.listing = 0;
     it->stored.incomplete_copy_id = it->stored.incomplete_series = (struct str){ 0 };
 }
 

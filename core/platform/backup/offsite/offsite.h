@@ -44,6 +44,7 @@ struct offsite_work {
     struct str item, job, cluster, series;
     struct str transfer_id;
     struct str copy_id; /* to read */
+    bool may_be_empty;  /* of COPY_DATA: a sender without bytes is no error, and the result then has no copy_id */
     /* For OPEN, the locations at which a repository has existed. For FORGET, the ids of the copies. */
     struct str *names;
     uint32_t n_names;

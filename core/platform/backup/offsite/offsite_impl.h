@@ -16,6 +16,7 @@
 #define HOUR_MS (60 * MINUTE_MS)
 #define DAY_MS (24 * HOUR_MS)
 #define NEVER INT64_MAX
+#define OBSTACLE_POLL_MS INT64_C(5000)
 
 /* The keys of two special records. offsite_key() makes the keys of all others. */
 #define REPOSITORY_KEY STR("repository")
@@ -35,7 +36,8 @@ struct lane {
 
     /* These fields are set only while the lane runs a backup. */
     enum api_backup_mode mode;
-    bool is_requested, has_given_way;
+    bool is_requested, is_scheduled, has_given_way; /* a backup may be both requested and scheduled */
+    int64_t opened_ms;                              /* on the monotonic clock */
     int64_t began_ms, served_before_ms;
 
     bool is_own_rehearsal; /* it tries the item's newest copy with the item's job, so its outcome is the item's */
@@ -48,6 +50,7 @@ enum lane_id {
     LANE_STATE,
     LANE_DATA,
     LANE_DIRECTORY, /* so that a long upload of files holds up no dump */
+    LANE_FOLLOWER,  /* directories that follow the backup of a volume, and must hold up nothing: follower.c */
     LANE_UPKEEP,
     LANE_LIST,
     LANE_REHEARSAL, /* this and all later lanes read copies */
@@ -102,7 +105,7 @@ struct offsite {
     int64_t next_sweep_ms, upkeep_ms; /* monotonic; upkeep_ms is upkeep's last turn */
     bool requests_all;                /* this sweep passes backupOffsite on to the items */
     bool has_data_requests;
-    struct candidate to_copy, to_copy_directory, to_retain, to_verify, to_rehearse;
+    struct candidate to_copy, to_copy_directory, to_follow, to_retain, to_verify, to_rehearse;
     int64_t replaced_ms; /* when the last transfer that has replaced data has ended, on the monotonic clock */
 
     /* upkeep.c */
@@ -113,6 +116,11 @@ struct offsite {
 };
 
 /* ---- items.c ---- */
+
+struct zoned_schedule {
+    struct schedule schedule;
+    const struct zone *zone;
+};
 
 /* An item's record and circumstances, in the step's scratch memory. */
 struct item {
@@ -128,6 +136,10 @@ struct item {
     const struct zone *zone;
     const struct api_job_record *runs; /* set if each run of the job is followed by a copy */
     bool has_run_schedule;             /* `schedule` is that of those runs */
+
+    /* Of a directory: what its jobs have in the place of `schedule`. */
+    struct zoned_schedule *own_schedules;
+    uint32_t n_own_schedules;
 };
 
 /* The configured mode, except that a rehearsal of a restore is read-only. */
@@ -154,6 +166,11 @@ struct newest_copy {
 struct newest_copy offsite_newest_copy(const struct item *it);
 /* The item's first scheduled time after after_ms, or NEVER. */
 int64_t offsite_next_time(const struct item *it, int64_t after_ms);
+
+/* ---- directory_policy.c ---- */
+
+/* Gives the item the schedules and the excluded paths that the directory's jobs state. */
+void offsite_read_directory_policy(struct sched *s, const struct api_shared_directory *d, struct item *it);
 
 /* ---- lanes.c ---- */
 
@@ -185,7 +202,22 @@ int64_t offsite_review_backup(struct sched *s, struct item *it);
 void offsite_note_state_change(struct sched *s);
 /* When that copy may begin, or NEVER. */
 int64_t offsite_state_change_due_ms(const struct item *state);
-void offsite_start_backup(struct sched *s, struct item *it);
+/* When a failed backup may be tried again; 0 if none has failed. */
+int64_t offsite_retry_ms(const struct item *it);
+/* Why a backup that no user has requested cannot begin now, or an unset string. */
+struct str offsite_obstacle_to_schedule(struct sched *s, struct item *it);
+/* The lane in which the item's own schedule and its requests are served. */
+struct lane *offsite_lane_of(struct sched *s, const struct item *it);
+void offsite_start_backup(struct sched *s, struct lane *lane, struct item *it);
+
+/* ---- follower.c ---- */
+
+/* A scheduled backup of this job's volume has been saved. The directories of its environment must follow. */
+void offsite_note_rows_copied(struct sched *s, const struct api_job_key *job);
+/* When the directory may follow, or NEVER. Of those that may now, the one with the oldest copy has the earliest time. */
+int64_t offsite_follow_due_ms(struct sched *s, struct item *it);
+/* Makes LANE_FOLLOWER rest for the time that its backup has taken so far. */
+void offsite_rest_follower(struct sched *s);
 
 /* ---- yielding.c ---- */
 

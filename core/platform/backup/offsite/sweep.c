@@ -84,6 +84,7 @@ static void find_work(struct sched *s, struct item *it)
     if (it->api->job) {
         struct candidate *queue = it->instance == SHARED_DIRECTORY ? &all->to_copy_directory : &all->to_copy;
         propose(s, queue, it, offsite_review_backup(s, it));
+        if (!it->stored.is_running) propose(s, &all->to_follow, it, offsite_follow_due_ms(s, it));
         propose(s, &all->to_rehearse, it, offsite_rehearsal_due_ms(s, it));
         all->has_data_requests |= it->stored.has_request;
     }
@@ -141,18 +142,21 @@ static bool visit_next(struct sched *s)
 
 /* ---------------- starting work ---------------- */
 
+/* No backup starts while another one checks the repository, because both checks might create it. */
+static bool is_opening(const struct offsite *all)
+{
+    for (int i = LANE_STATE; i <= LANE_FOLLOWER; i++)
+        if (lane_runs(&all->lanes[i], OFFSITE_OPEN)) return true;
+    return false;
+}
+
 static void start_if_due(struct sched *s, struct str key)
 {
-    /* Start no backup while another one checks the repository, because both checks might create it. */
-    const struct lane *lanes = s->offsite->lanes;
-    for (int i = LANE_STATE; i <= LANE_DIRECTORY; i++)
-        if (lane_runs(&lanes[i], OFFSITE_OPEN)) return;
-
     struct item it;
-    if (!offsite_find_item(s, key, &it)) return;
+    if (is_opening(s->offsite) || !offsite_find_item(s, key, &it)) return;
     int64_t due_ms = offsite_review_backup(s, &it);
     if (due_ms <= s->wall_ms)
-        offsite_start_backup(s, &it);
+        offsite_start_backup(s, offsite_lane_of(s, &it), &it);
     else
         sweep_within(s, due_ms - s->wall_ms);
     offsite_save_item(s, &it);
@@ -209,6 +213,23 @@ static void start_backups(struct sched *s, bool with_directories)
     start_if_due(s, str_c(buf_cstr(&volume->key)));
 }
 
+static void start_follower(struct sched *s)
+{
+    struct item it;
+    struct lane *lane = &s->offsite->lanes[LANE_FOLLOWER];
+    if (lane->work || is_opening(s->offsite)) return;
+    if (!offsite_find_item(s, str_c(buf_cstr(&s->offsite->to_follow.key)), &it)) return;
+    if (it.stored.is_running || offsite_follow_due_ms(s, &it) > s->wall_ms) return;
+
+    offsite_start_backup(s, lane, &it);
+    offsite_save_item(s, &it);
+}
+
+static bool uploads_directory(const struct offsite *all)
+{
+    return all->lanes[LANE_DIRECTORY].work || all->lanes[LANE_FOLLOWER].work;
+}
+
 static void start_work(struct sched *s)
 {
     struct offsite *all = s->offsite;
@@ -219,16 +240,17 @@ static void start_work(struct sched *s)
 
     /* Start backups before upkeep, unless they have kept upkeep from running for UPKEEP_PATIENCE_MS. */
     bool is_starved = !upkeep->work && s->mono_ms - all->upkeep_ms > UPKEEP_PATIENCE_MS;
-    bool uploads_directory = all->lanes[LANE_DIRECTORY].work != NULL;
-    if (!is_starved || uploads_directory) start_backups(s, !is_starved);
+    if (!is_starved || uploads_directory(all)) start_backups(s, !is_starved);
+    if (!is_starved) start_follower(s);
     if (!is_starved) offsite_start_rehearsal(s);
-    if (all->lanes[LANE_DIRECTORY].work) return;
+    if (uploads_directory(all)) return;
     if (upkeep->work || all->lanes[LANE_STATE].work || all->lanes[LANE_DATA].work) return;
 
     offsite_start_upkeep(s);
     if (upkeep->work) return;
     all->upkeep_ms = s->mono_ms;
     if (is_starved) start_backups(s, true);
+    if (is_starved) start_follower(s);
 }
 
 /* ---------------- the sweep ---------------- */
@@ -254,6 +276,7 @@ static void begin_sweep(struct sched *s)
     buf_reset(&all->to_retain.key);
     buf_reset(&all->to_verify.key);
     buf_reset(&all->to_copy_directory.key);
+    buf_reset(&all->to_follow.key);
     buf_reset(&all->to_rehearse.key);
     if (offsite_mode(s) != OFFSITE_ON) return;
 
@@ -397,6 +420,7 @@ static void release(struct sched *s)
     buf_release(&all->after);
     buf_release(&all->to_copy.key);
     buf_release(&all->to_copy_directory.key);
+    buf_release(&all->to_follow.key);
     buf_release(&all->to_rehearse.key);
     buf_release(&all->to_retain.key);
     buf_release(&all->to_verify.key);

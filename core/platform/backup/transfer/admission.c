@@ -350,6 +350,7 @@ bool transfer_admit(struct sched *s, const struct transfer_request *r, struct tr
     if (r->is_offsite) THRIFT_SET(&ret->api, offsite, true);
     if (r->is_rehearsal) THRIFT_SET(&ret->api, rehearsal, true);
     ret->is_expendable = r->is_expendable;
+    ret->yields_room = r->yields_room;
 
     if (!has_turn(&q)) return false;
     if (r->copy_id.p) {

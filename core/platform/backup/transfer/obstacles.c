@@ -107,6 +107,11 @@ const char *transfer_find_obstacle(struct sched *s, struct operation *op)
     const char *of_rehearsal = api->rehearsal ? find_obstacle_to_rehearsal(s, t) : NULL;
     if (of_rehearsal) return of_rehearsal;
 
+    if (t->yields_room && transfer_room_is_wanted(s, op)) {
+        t->has_given_way = true;
+        return "it has given way to a transfer that needs its room, and will be repeated";
+    }
+
     if (t->old_config && !store_volume(s->store, t->old_volume_id)) return "the volume is gone";
 
     const char *of_dump = find_obstacle_to_dump(s, t);

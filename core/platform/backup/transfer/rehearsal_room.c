@@ -1,4 +1,5 @@
-/* A rehearsal takes room that nothing else needs, and gives it up for the work of any environment. */
+/* A rehearsal takes room that nothing else needs, and gives it up for the work of any environment. A backup with
+ * `yields_room` does so for other transfers. */
 #include "core/platform/backup/transfer/transfer_impl.h"
 
 #include "core/placement/volumes/lent_room.h"
@@ -23,6 +24,14 @@ static bool transfer_wants_room(const struct sched *s, const struct operation *o
     if (fills_volume && (!api->target_host.p || str_eq(api->target_host, host))) return true;
 
     return transfer_awaits_room(s, op) && (!op->needed_host.p || str_eq(op->needed_host, host));
+}
+
+bool transfer_room_is_wanted(const struct sched *s, const struct operation *op)
+{
+    for (const struct operation *other = s->operations->active; other; other = other->next)
+        for (uint32_t i = 0; other != op && i < op->record.n_tasks; i++)
+            if (transfer_wants_room(s, other, op->record.tasks[i].host)) return true;
+    return false;
 }
 
 struct str rehearsal_room_wanted_by(struct sched *s, const struct transfer *rehearsal)

@@ -22,6 +22,20 @@ static void take_marked(struct operation *op, struct str *report, const char *ma
     report->n = (uint32_t)(found - report->p);
 }
 
+static void take_marks_of_backup(struct operation *op, struct str *report)
+{
+    enum { MOST_DIGITS = 19 };
+    struct transfer *t = transfer_of(op);
+    struct str digits = { 0 };
+    take_marked(op, report, TRANSFER_LISTING_MARK, MOST_DIGITS, &digits);
+    if (digits.p && !text_parse_i64(digits, &t->listing)) t->listing = 0;
+
+    /* However long the text is, the copy must count as incomplete. */
+    struct str *lacks = &t->listed.api.lacks;
+    take_marked(op, report, TRANSFER_LACKS_MARK, SIZE_MAX, lacks);
+    if (lacks->p) *lacks = arena_str(&op->arena, utf8_cut(*lacks, TRANSFER_LACKS_BYTES));
+}
+
 static void on_checker_report(struct sched *s, struct operation *op, enum report_kind kind, struct str text)
 {
     struct side *checker = &transfer_of(op)->load.checker;
@@ -44,7 +58,7 @@ void transfer_on_report(struct sched *s, const struct transfer_report *r)
     struct api_volume_transfer *api = &t->listed.api;
     struct str text = r->text;
     if (r->kind == REPORT_DONE) {
-        if (t->backup.is_backup) take_marked(op, &text, TRANSFER_LACKS_MARK, SIZE_MAX, &api->lacks);
+        if (t->backup.is_backup) take_marks_of_backup(op, &text);
         take_marked(op, &text, TRANSFER_LAYOUT_MARK, TRANSFER_LAYOUT_BYTES, &t->copied_layout);
         take_marked(op, &text, DUMP_DIRECTORIES_MARK, DUMP_DIRECTORIES_BYTES, &t->dumped_directories);
     }

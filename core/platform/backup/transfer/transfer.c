@@ -186,7 +186,9 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     t->upgrade = order->upgrade;
     t->is_part_of_upgrade = order->is_part_of_upgrade;
     t->on_end = order->on_end;
+    t->yields_room = order->yields_room;
     t->backup = order->backup;
+    t->backup.excluded = arena_str(&op->arena, order->backup.excluded);
     transfer_keep_idle(s, t);
 
     if (api->source_id.p && !api->shared)
@@ -207,6 +209,12 @@ bool transfer_blames_dump(const struct sched *s, struct str id)
 {
     struct operation *op = operation_find(s, id);
     return transfer_of_operation(op) && transfer_of(op)->blames_dump;
+}
+
+int64_t transfer_listing(const struct sched *s, struct str id)
+{
+    struct operation *op = operation_find(s, id);
+    return transfer_of_operation(op) ? transfer_of(op)->listing : 0;
 }
 
 void transfer_abort(struct sched *s, struct str id, const char *why)

@@ -87,6 +87,7 @@ struct transfer_request {
     bool is_offsite;    /* the leader reports for the client's side */
     bool is_rehearsal;  /* of an import: the dump is loaded beside the instance, and its volume deleted */
     bool is_expendable; /* a backup that gives way to any other transfer of its data */
+    bool yields_room;   /* a backup that gives way to any other transfer that needs its room on the agent */
     /* Called once, in the step of the outcome, and only under this leader. It must not begin or end an operation. */
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
     bool gives_way;    /* a scheduled backup that has not done so yet */
@@ -125,6 +126,8 @@ void transfer_note_dumped(struct sched *s, struct str id);
 /* What the load of this transfer's dump must bring back, for transfer_expect_directories() of its rehearsal. */
 struct str transfer_dumped_directories(const struct sched *s, struct str id);
 void transfer_expect_directories(struct sched *s, struct str id, struct str directories);
+/* The digest that the sender of this backup has reported; 0: none. */
+int64_t transfer_listing(const struct sched *s, struct str id);
 /* Tells an import in progress when its data was copied. */
 void transfer_set_copy_time(struct sched *s, struct str id, int64_t copied_ms);
 

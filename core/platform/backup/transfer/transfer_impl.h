@@ -23,7 +23,7 @@ struct transfer_order {
     bool is_live;
     bool spares_instance; /* it is live, reads a spare, or chooses the volume in use */
     bool may_stop;
-    bool is_expendable;
+    bool is_expendable, yields_room;
     bool follows_job; /* target.config is the job's own, and not one from the request */
     bool gives_way;
     int64_t queued_ms;
@@ -83,6 +83,7 @@ struct transfer {
     struct str copied_layout;              /* of an imported archive: layout_text() */
     struct str dumped_directories;         /* loader_options.directories */
     struct backup_terms backup;
+    int64_t listing; /* transfer_listing() */
     transfer_deployer *deploy;
 
     /* Of an upgrade, until its dump is off-site. */
@@ -96,7 +97,7 @@ struct transfer {
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t); /* may be NULL */
     int64_t missed_ms; /* since when only the new volume's agent has been missing; 0: it has not */
     bool is_live, spares_instance, may_stop, can_load, is_delivered;
-    bool receiver_has_failed, blames_dump, is_expendable;
+    bool receiver_has_failed, blames_dump, is_expendable, yields_room;
     uint32_t n_rejections; /* of the launches of its tasks */
     bool needs_lock, follows_job, has_given_way;
     int64_t copied_ms; /* of the data that it imports, on the wall clock; 0: unknown */
@@ -147,6 +148,8 @@ void transfer_undo_migrations(struct sched *s, struct transfer *t, const struct 
 
 /* What needs the room of this rehearsal, in the step's scratch memory; unset: nothing. */
 struct str rehearsal_room_wanted_by(struct sched *s, const struct transfer *rehearsal);
+/* Whether another transfer needs the room that the tasks of this one take. */
+bool transfer_room_is_wanted(const struct sched *s, const struct operation *op);
 /* Whether a rehearsal still has tasks on the agent. */
 bool rehearsal_takes_room(const struct sched *s, struct str agent_id);
 

@@ -18,7 +18,7 @@ aurora_transfer() {
         esac
 
         "$engine" image inspect "$image" >/dev/null 2>&1 || head -c 10240 /dev/zero | "$engine" import - "$image"
-        for variable in URL TICKET FILL_MB BYTES LIVE VERIFY DOCKER LAYOUT BACKUP; do
+        for variable in URL TICKET FILL_MB BYTES LIVE VERIFY DOCKER LAYOUT BACKUP EXCLUDE LISTING; do
             set -- "$@" "--env=AURORA_TRANSFER_$variable"
         done
         # shellcheck disable=SC2093 # the first engine that responds is used
