@@ -1,4 +1,5 @@
-"""An off-site backup of a volume, beside `tar | restic`, and what a night of uploads adds to the repository.
+"""An off-site backup of a volume, beside `tar | restic`, what a night of uploads adds to the repository, and the
+scheduled copy of a directory that has not changed.
 
 $TRANSFER_SCALE multiplies the size of the first."""
 import os
@@ -14,7 +15,7 @@ from offsite import Repository
 from table import median, row
 from transfers import service
 
-UPLOADS, NIGHTS = 3000, 5
+UPLOADS, NIGHTS, UNCHANGED = 3000, 5, 100_000
 
 
 def write_new_file(top):
@@ -73,6 +74,50 @@ def bytes_in(repository):
     return sum(path.stat().st_size for path in repository.glob("data/*/*"))
 
 
+def cpu_seconds(pid):
+    """Of the process and all its descendants, including those that have ended."""
+    try:
+        ticks = sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]))
+        children = [child for path in Path(f"/proc/{pid}/task").glob("*/children") for child in path.read_text().split()]
+    except OSError:
+        return 0
+    return ticks / os.sysconf("SC_CLK_TCK") + sum(map(cpu_seconds, children))
+
+
+def measure_unchanged(build):
+    """Returns the CPU time that the scheduler, the agent and restic take in a minute with one such copy."""
+    with Cluster(build, flags=["-mesos_role=aurora"], start=False) as c:
+        repository, top = Repository(c.dir), Path(c.dir, "shared/aurora-storage/www-data/prod/up")
+        for n in range(UNCHANGED):
+            (top / f"{n % 256:x}").mkdir(parents=True, exist_ok=True)
+            (top / f"{n % 256:x}/{n}").touch()
+        c.scheduler.argv += [f"-offsite_file={repository.file}", f"-shared_storage={c.dir}/shared"]
+
+        def await_copy():
+            def directory():
+                items = c.rpc("listVolumes")["result"]["volumesResult"]["offsite"]["items"]
+                return next((item for item in items if item["kind"] == "DIRECTORY"), {})
+
+            began_ms = time.time() * 1000
+            while directory().get("copiedMs", 0) < began_ms:
+                assert time.time() < began_ms / 1000 + 900, directory()
+                time.sleep(2)
+            return directory()["copyId"], cpu_seconds(os.getpid()) - time.process_time()
+
+        repository.start()
+        try:
+            c.start()
+            job = service(storage={"up": {"mount": "up", "backup": {"cron": "* * * * *"}}})
+            run_aurora("job", "run", "www-data/prod/web", "-", job=job, env=client_env(c.scheduler.http_port), build=build)
+
+            # The upkeep that follows the first copy is over after the third.
+            (copy, _), _, (_, before), (same, after) = (await_copy() for _ in range(4))
+            assert same == copy
+            return after - before
+        finally:
+            repository.kill9()
+
+
 def run(build, rounds):
     results, growth = [], None
     for _ in range(min(rounds, 2)):
@@ -93,5 +138,6 @@ def run(build, rounds):
         f"{tar_s / backup_s:.2f}", ">= 0.8")
     row("a night with 1% of new uploads adds", f"{growth[0]:.1f}%", f"restic on the files: {growth[1]:.1f}%",
         f"{growth[0] / growth[1]:.1f}", "<= 3%")
+    row(f"the copy of {UNCHANGED:,} unchanged files, CPU time", f"{measure_unchanged(build):.2f} s", aim="< 2 s")
     row("the leader's growth, without restic", f"{max(r['memory'] for r in results):.0f} MB", aim="< 64 MB")
     row("its longest iteration, CPU time", f"{max(r['loop'] for r in results):.1f} ms", aim="< 10 ms")

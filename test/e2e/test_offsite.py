@@ -115,6 +115,35 @@ class CopiesTest(OffsiteCase):
         self.assertRegex(self.aurora(restore), f"passed over.*--id {copy} chooses it")
         self.assertEqual((top / "photo").read_text(), "first")
 
+    @extended
+    def test_changed_uploads_follow_the_rows_without_what_is_excluded(self):
+        self.start()
+        backup = {"while": "running", "cron": "* * * * *", "exclude": "tmp"}
+        self.aurora("job run @db", service(data={"size": 10, "backup": backup},
+                                           storage={"up": {"mount": "up", "backup": {"exclude": "a/cache"}}}))
+        top, item = self.storage / "www-data/prod/up", "directory/www-data/prod/up"
+        (top / "a/cache").mkdir(parents=True)
+        for path in top / "a/cache/1", top / "a/cached", self.files("db") / "tmp", self.files("db") / "rows":
+            path.write_text("cat")
+
+        def await_round():
+            began_ms = time.time() * 1000
+            self.wait(lambda: self.item("DIRECTORY").get("copiedMs", 0) > began_ms, "the directory follows")
+            return self.item("DIRECTORY")["copyId"]
+
+        def saved(target):
+            return self.shell(f"aurora volume export --offsite {target} - | tar -t | sort").stdout.split()
+
+        first = await_round()
+        self.assertEqual(saved("--shared www-data/prod/up"), ["./", "./a/", "./a/cached"])
+        n_copies = len(self.repository.copies(item))
+        (top / "a/cache/2").write_text("dog")
+        self.assertEqual((await_round(), len(self.repository.copies(item))), (first, n_copies))
+        self.assertEqual(saved("www-data/prod/db/0"), ["./", "./rows"])
+
+        (top / "a/cached").write_text("dog")
+        self.assertNotEqual(await_round(), first)
+
     def test_the_empty_copy_of_a_new_directory_does_not_hide_the_full_one(self):
         self.start()
         web = {"job": "www-data/prod/web", **service(storage={"up": "up"}, stop="0s")}

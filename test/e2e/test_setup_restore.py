@@ -89,6 +89,14 @@ class RulesTest(unittest.TestCase):
         self.assertEqual([copy.id for copy in offsite_copies.passed_over(copies, state, data)],
                          ["stale", "avoided", "stale data"])
 
+    def test_a_note_marks_its_copy_as_incomplete(self) -> None:
+        rows = [["aurora=1"], ["aurora=1", "transfer=a"], ["aurora=note", "transfer=b", "lacks=./x%2C%20y"],
+                ["aurora=1", "transfer=b"]]
+        listing = [{"id": str(n), "time": f"1970-01-01T00:00:0{n}Z", "tags": ["item=directory/a/b/c", "cluster=a", *tags]}
+                   for n, tags in enumerate(rows)]
+        self.assertEqual([(copy.id, copy.lacks) for copy in offsite_copies.parse_copies(json.dumps(listing).encode())],
+                         [("0", ""), ("1", ""), ("3", "./x, y")])
+
     def test_only_the_roles_files_change_their_owner_and_damage_gets_no_end(self) -> None:
         archive, large = io.BytesIO(), 3_000_000  # only a pax record can have that id
         with tarfile.open(fileobj=archive, mode="w", format=tarfile.PAX_FORMAT) as tar:

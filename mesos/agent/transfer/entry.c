@@ -96,7 +96,7 @@ void copy_note(struct copy_result *r, enum loss loss, struct archive_entry *e)
 void copy_note_omission(struct copy_result *r, const char *path, const char *why)
 {
     static const char more[] = "; and more";
-    if (str_has_suffix(str_c(r->lacks), more)) return;
+    if (str_has_suffix(str_c(r->lacks), str_c(more))) return;
 
     struct buf text = { 0 };
     buf_addf(&text, "%s%s%s (%s)", r->lacks, *r->lacks ? "; " : "", log_value(str_c(path)).text, why);

@@ -304,8 +304,9 @@ static void note_incomplete(struct sched *s, struct item *it, const struct lane 
     r->listing = 0;
     THRIFT_SET(r, needs_retention, true);
 
-    /* A cause that outlasts a few retries waits for the next scheduled time, since each attempt adds a copy. */
-    if (r->failures >= MOST_RETRIES) note_served(s, it, lane);
+    /* A cause that outlasts a few retries waits for the next scheduled time, since each attempt adds a copy. One
+     * scheduled time causes only one outage. */
+    if (r->failures >= MOST_RETRIES || lane->mode == API_BACKUP_MODE_STOPPED) note_served(s, it, lane);
 
     struct str id = utf8_cut(result->copy_id, SHORT_ID_DIGITS);
     note_failure(
