@@ -12,7 +12,7 @@ from volume_program import VolumeProgram
 
 class ListingTest(unittest.TestCase):
     def setUp(self) -> None:
-        self.top = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.top = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))  # tmpfs writes no page back
         (self.top / "a/cache").mkdir(parents=True)
         self.file = self.top / "a/photo"
         self.file.write_text("cat")

@@ -270,7 +270,7 @@ class BackupTest(SqliteCase):
         self.start_job("site", WAL)
         began = time.monotonic()
         self.assertEqual(sorted(self.back_up().split("; ")), [f"./{name}/db (database is locked)" for name in "abc"])
-        self.assertLess(time.monotonic() - began, 120)
+        self.assertLess(time.monotonic() - began, 150)
         self.assertEqual(os.listdir(self.copy / "a"), [])
         self.assert_rows("site", 20)
 

@@ -135,13 +135,20 @@ static bool open_side_file(const char *path, const char *suffix, int *ret_fd)
     return ok;
 }
 
+static int64_t monotonic_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
 /* Returns the error, or NULL. */
 static const char *await_read_lock(int fd, off_t offset, off_t bytes)
 {
     struct flock lock = { .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = offset, .l_len = bytes };
-    for (int waited_ms = 0; fcntl(fd, F_OFD_SETLK, &lock) != 0; waited_ms += POLL_MS) {
+    for (int64_t began_ms = monotonic_ms(); fcntl(fd, F_OFD_SETLK, &lock) != 0;) {
         if (errno != EAGAIN && errno != EACCES) return strerror(errno);
-        if (waited_ms >= patience_ms) {
+        if (monotonic_ms() - began_ms >= patience_ms) {
             patience_ms = LATER_PATIENCE_MS;
             return sqlite3_errstr(SQLITE_BUSY);
         }
