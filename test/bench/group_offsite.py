@@ -78,7 +78,8 @@ def cpu_seconds(pid):
     """Of the process and all its descendants, including those that have ended."""
     try:
         ticks = sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]))
-        children = [child for path in Path(f"/proc/{pid}/task").glob("*/children") for child in path.read_text().split()]
+        children = [child for path in Path(f"/proc/{pid}/task").glob("*/children")
+                    for child in path.read_text().split()]
     except OSError:
         return 0
     return ticks / os.sysconf("SC_CLK_TCK") + sum(map(cpu_seconds, children))
@@ -108,7 +109,8 @@ def measure_unchanged(build):
         try:
             c.start()
             job = service(storage={"up": {"mount": "up", "backup": {"cron": "* * * * *"}}})
-            run_aurora("job", "run", "www-data/prod/web", "-", job=job, env=client_env(c.scheduler.http_port), build=build)
+            env = client_env(c.scheduler.http_port)
+            run_aurora("job", "run", "www-data/prod/web", "-", job=job, env=env, build=build)
 
             # The upkeep that follows the first copy is over after the third.
             (copy, _), _, (_, before), (same, after) = (await_copy() for _ in range(4))

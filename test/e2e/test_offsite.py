@@ -111,7 +111,8 @@ class CopiesTest(OffsiteCase):
         self.aurora("volume backup --shared @up")
         copy = back_up_beside_a_corrupt_database("second")
         self.assertIn(f"{copy} is incomplete", self.aurora("volume backups --shared @up"))
-        self.assertEqual(self.shell("aurora volume export --offsite --shared www-data/prod/up - | tar -xO").stdout, "second")
+        download = self.shell("aurora volume export --offsite --shared www-data/prod/up - | tar -xO")
+        self.assertEqual(download.stdout, "second")
         self.assertRegex(self.aurora(restore), f"passed over.*--id {copy} chooses it")
         self.assertEqual((top / "photo").read_text(), "first")
 

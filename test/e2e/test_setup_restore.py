@@ -92,8 +92,8 @@ class RulesTest(unittest.TestCase):
     def test_a_note_marks_its_copy_as_incomplete(self) -> None:
         rows = [["aurora=1"], ["aurora=1", "transfer=a"], ["aurora=note", "transfer=b", "lacks=./x%2C%20y"],
                 ["aurora=1", "transfer=b"]]
-        listing = [{"id": str(n), "time": f"1970-01-01T00:00:0{n}Z", "tags": ["item=directory/a/b/c", "cluster=a", *tags]}
-                   for n, tags in enumerate(rows)]
+        listing = [{"id": str(n), "time": f"1970-01-01T00:00:0{n}Z",
+                    "tags": ["item=directory/a/b/c", "cluster=a", *tags]} for n, tags in enumerate(rows)]
         self.assertEqual([(copy.id, copy.lacks) for copy in offsite_copies.parse_copies(json.dumps(listing).encode())],
                          [("0", ""), ("1", ""), ("3", "./x, y")])
 

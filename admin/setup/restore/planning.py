@@ -132,7 +132,8 @@ def show_incomplete(plan: Plan) -> None:
     """An incomplete copy is restored only by its id."""
     for name, copy in newest_data(plan.copies, plan.copy).items():
         if copy.lacks and name in plan.data:
-            say(f"WARNING: the copy of the {title(name)} from {copy.time:%F %T %z} is passed over: it lacks {copy.lacks}.")
+            say(f"WARNING: the copy of the {title(name)} from {copy.time:%F %T %z} is passed over: it lacks "
+                f"{copy.lacks}.")
             shared = "--shared " if is_directory(name) else ""
             say(f"  To take it afterwards: `aurora volume restore --stop --id {copy.id[:8]} {shared}{name}`.")
 
