@@ -207,26 +207,38 @@ static bool fail_to_copy_database(struct packer *p, const char *why)
            copy_fail(p->result, "cannot copy the SQLite database %s: %s", log_value(str_c(path)).text, why);
 }
 
-/* The archive gets a consistent copy in place of the database's own bytes. Without room for one, it gets those bytes,
- * which count only if they do not change meanwhile. */
-static bool pack_database(struct packer *p, struct archive_entry *e)
+/* `why` explains a torn entry. */
+static bool finish_database(struct packer *p, struct archive_entry *e, enum packing packing, const char *why)
 {
-    int copy = -1;
-    struct sqlite_reading reading;
-    const char *error = sqlite_copy(buf_cstr(&p->path), &copy);
-    if (error == SQLITE_NO_ROOM) error = sqlite_begin_reading(buf_cstr(&p->path), &reading);
-    if (error) return fail_to_copy_database(p, error);
-
-    enum packing packing = copy < 0 ? pack_reading(p, e, &reading) : pack_content_of(p, e, copy);
-    if (copy >= 0) close(copy);
     if (packing == PACKED_WHOLE) hard_links_add(&p->links, e);
     if (packing != PACKED_TORN) return packing == PACKED_WHOLE;
 
     /* An archive cannot take an entry back, but a later one replaces it. SQLite ignores the side files of an empty
      * database. */
-    if (pack_content_of(p, e, -1) == PACKING_FAILED) return false;
-    return fail_to_copy_database(p, copy < 0 ? "it is being written, and " DUMP_NO_SPACE " for a second copy"
-                                             : "its second copy cannot be read");
+    return pack_content_of(p, e, -1) != PACKING_FAILED && fail_to_copy_database(p, why);
+}
+
+/* The database's own bytes count only if they do not change while they are read. */
+static bool pack_database_without_room(struct packer *p, struct archive_entry *e)
+{
+    struct sqlite_reading reading;
+    const char *error = sqlite_begin_reading(buf_cstr(&p->path), &reading);
+    if (error) return fail_to_copy_database(p, error);
+    return finish_database(p, e, pack_reading(p, e, &reading),
+                           "it is being written, and " DUMP_NO_SPACE " for a second copy");
+}
+
+/* The archive gets a consistent copy in place of the database's own bytes. */
+static bool pack_database(struct packer *p, struct archive_entry *e)
+{
+    int copy = -1;
+    const char *error = sqlite_copy(buf_cstr(&p->path), &copy);
+    if (error == SQLITE_NO_ROOM) return pack_database_without_room(p, e);
+    if (error) return fail_to_copy_database(p, error);
+
+    enum packing packing = pack_content_of(p, e, copy);
+    close(copy);
+    return finish_database(p, e, packing, "its second copy cannot be read");
 }
 
 /* ---------------- any entry ---------------- */
