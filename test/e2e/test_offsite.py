@@ -91,60 +91,6 @@ class CopiesTest(OffsiteCase):
         self.aurora("volume restore --yes --from @db/0 @new/0 --job-file", service())
         self.assertEqual(tree(self.files("new")), before)
 
-    def test_a_file_that_cannot_be_copied_costs_only_itself(self):
-        self.start()
-        self.aurora("job run @web", service(storage={"up": "up"}, stop="0s"))
-        top, restore = self.storage / "www-data/prod/up", "volume restore --shared --stop --yes @up"
-
-        def back_up_beside_a_corrupt_database(photo):
-            (top / "photo").write_text(photo)
-            (top / 'a, "b"').write_bytes(b"SQLite format 3\0" + bytes(5000))
-            (top / 'a, "b"-wal').touch()
-            return re.search(r'the copy (\w{8}) has all files but "./a, \\"b\\"" \(file is not a database\)\.',
-                             self.aurora("volume backup --shared @up", status=4))[1]
-
-        copy = back_up_beside_a_corrupt_database("first")
-        self.assertRegex(self.aurora(restore, status=4), f"no whole copy.*a, .*--id {copy} chooses it")
-        self.assertIn("the copy lacks", self.aurora(f"{restore} --id {copy}"))
-        self.assertEqual({path.name: path.read_text() for path in top.iterdir()}, {"photo": "first"})
-
-        self.aurora("volume backup --shared @up")
-        copy = back_up_beside_a_corrupt_database("second")
-        self.assertIn(f"{copy} is incomplete", self.aurora("volume backups --shared @up"))
-        download = self.shell("aurora volume export --offsite --shared www-data/prod/up - | tar -xO")
-        self.assertEqual(download.stdout, "second")
-        self.assertRegex(self.aurora(restore), f"passed over.*--id {copy} chooses it")
-        self.assertEqual((top / "photo").read_text(), "first")
-
-    @extended
-    def test_changed_uploads_follow_the_rows_without_what_is_excluded(self):
-        self.start()
-        backup = {"while": "running", "cron": "* * * * *", "exclude": "tmp"}
-        self.aurora("job run @db", service(data={"size": 10, "backup": backup},
-                                           storage={"up": {"mount": "up", "backup": {"exclude": "a/cache"}}}))
-        top, item = self.storage / "www-data/prod/up", "directory/www-data/prod/up"
-        (top / "a/cache").mkdir(parents=True)
-        for path in top / "a/cache/1", top / "a/cached", self.files("db") / "tmp", self.files("db") / "rows":
-            path.write_text("cat")
-
-        def await_round():
-            began_ms = time.time() * 1000
-            self.wait(lambda: self.item("DIRECTORY").get("copiedMs", 0) > began_ms, "the directory follows")
-            return self.item("DIRECTORY")["copyId"]
-
-        def saved(target):
-            return self.shell(f"aurora volume export --offsite {target} - | tar -t | sort").stdout.split()
-
-        first = await_round()
-        self.assertEqual(saved("--shared www-data/prod/up"), ["./", "./a/", "./a/cached"])
-        n_copies = len(self.repository.copies(item))
-        (top / "a/cache/2").write_text("dog")
-        self.assertEqual((await_round(), len(self.repository.copies(item))), (first, n_copies))
-        self.assertEqual(saved("www-data/prod/db/0"), ["./", "./rows"])
-
-        (top / "a/cached").write_text("dog")
-        self.assertNotEqual(await_round(), first)
-
     def test_the_empty_copy_of_a_new_directory_does_not_hide_the_full_one(self):
         self.start()
         web = {"job": "www-data/prod/web", **service(storage={"up": "up"}, stop="0s")}
@@ -218,8 +164,7 @@ class CopiesTest(OffsiteCase):
             self.assertIn(b"exportVolume" if is_denied else b"is no job with", body)
 
 
-@extended
-class GuideTest(OffsiteCase):
+class MountingCase(OffsiteCase):
     def setUp(self):
         if not os.environ.get("TEST_MESOS_BIN"):
             super().setUp()
@@ -233,6 +178,65 @@ class GuideTest(OffsiteCase):
         self.enterContext(container_agents(self.c, engine, []))
         install_on_agents(self.c)
 
+
+class DirectoriesTest(MountingCase):
+    def test_a_file_that_cannot_be_copied_costs_only_itself(self):
+        self.start()
+        self.aurora("job run @web", service(storage={"up": "up"}, stop="0s"))
+        top, restore = self.storage / "www-data/prod/up", "volume restore --shared --stop --yes @up"
+
+        def back_up_beside_a_corrupt_database(photo):
+            (top / "photo").write_text(photo)
+            (top / 'a, "b"').write_bytes(b"SQLite format 3\0" + bytes(5000))
+            (top / 'a, "b"-wal').touch()
+            return re.search(r'the copy (\w{8}) has all files but "./a, \\"b\\"" \(file is not a database\)\.',
+                             self.aurora("volume backup --shared @up", status=4))[1]
+
+        copy = back_up_beside_a_corrupt_database("first")
+        self.assertRegex(self.aurora(restore, status=4), f"no whole copy.*a, .*--id {copy} chooses it")
+        self.assertIn("the copy lacks", self.aurora(f"{restore} --id {copy}"))
+        self.assertEqual({path.name: path.read_text() for path in top.iterdir()}, {"photo": "first"})
+
+        self.aurora("volume backup --shared @up")
+        copy = back_up_beside_a_corrupt_database("second")
+        self.assertIn(f"{copy} is incomplete", self.aurora("volume backups --shared @up"))
+        download = self.shell("aurora volume export --offsite --shared www-data/prod/up - | tar -xO")
+        self.assertEqual(download.stdout, "second")
+        self.assertRegex(self.aurora(restore), f"passed over.*--id {copy} chooses it")
+        self.assertEqual((top / "photo").read_text(), "first")
+
+    @extended
+    def test_changed_uploads_follow_the_rows_without_what_is_excluded(self):
+        self.start()
+        backup = {"while": "running", "cron": "* * * * *", "exclude": "tmp"}
+        self.aurora("job run @db", service(data={"size": 10, "backup": backup},
+                                           storage={"up": {"mount": "up", "backup": {"exclude": "a/cache"}}}))
+        top, item = self.storage / "www-data/prod/up", "directory/www-data/prod/up"
+        (top / "a/cache").mkdir(parents=True)
+        for path in top / "a/cache/1", top / "a/cached", self.files("db") / "tmp", self.files("db") / "rows":
+            path.write_text("cat")
+
+        def await_round():
+            began_ms = time.time() * 1000
+            self.wait(lambda: self.item("DIRECTORY").get("copiedMs", 0) > began_ms, "the directory follows")
+            return self.item("DIRECTORY")["copyId"]
+
+        def saved(target):
+            return self.shell(f"aurora volume export --offsite {target} - | tar -t | sort").stdout.split()
+
+        first = await_round()
+        self.assertEqual(saved("--shared www-data/prod/up"), ["./", "./a/", "./a/cached"])
+        n_copies = len(self.repository.copies(item))
+        (top / "a/cache/2").write_text("dog")
+        self.assertEqual((await_round(), len(self.repository.copies(item))), (first, n_copies))
+        self.assertEqual(saved("www-data/prod/db/0"), ["./", "./rows"])
+
+        (top / "a/cached").write_text("dog")
+        self.assertNotEqual(await_round(), first)
+
+
+@extended
+class GuideTest(MountingCase):
     def test_the_guide(self):
         self.start()
         files = ["restic.env.example", "diary.yaml"]
