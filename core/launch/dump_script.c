@@ -102,7 +102,7 @@ static struct buf begin_loader_script(const struct launch_plan *plan, const stru
 {
     struct buf script = begin_script(plan, dump);
     buf_adds(&script, SCRIPT_DUMP_LOAD);
-    if (dump->kind == API_DUMP_KIND_POSTGRES) buf_adds(&script, SCRIPT_DUMP_FOREIGN_POSTGRES);
+    if (dump->kind == API_DUMP_KIND_POSTGRES) buf_adds(&script, SCRIPT_DUMP_ADAPT_POSTGRES SCRIPT_DUMP_FOREIGN_POSTGRES);
     if (dump->kind == API_DUMP_KIND_MYSQL) buf_adds(&script, SCRIPT_DUMP_FOREIGN_MYSQL);
     if (dump->kind == API_DUMP_KIND_COMMANDS) {
         buf_addf(&script, "aurora_original_kb=%lld\n", (long long)(options.original_bytes >> 10));

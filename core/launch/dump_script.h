@@ -9,6 +9,7 @@
 #define DUMP_SUCCESS "aurora-dump-has-succeeded"
 /* On standard error, this precedes what a dump lacks. */
 #define DUMP_WARNING "aurora-dump-warning: "
+enum { DUMP_WARNING_BYTES = 2048 }; /* with those words */
 /* A part of the error of a load that was ended for lack of disk, which says nothing about its dump. */
 #define DUMP_NO_SPACE "the agent's disk has too little free space"
 /* Likewise, of a loader with less memory than its job, if the kernel has killed one of its processes. */

@@ -41,20 +41,54 @@ aurora_count_tables() {
         "(select schema_name $aurora_databases ${aurora_database:+and schema_name = $(aurora_quote "$aurora_database")})"
 }
 
-# Sets aurora_notes.
+# Notes each collation of the dump's databases that this server lacks. Sets aurora_fallbacks to the
+# commands of sed that leave those out. $1: the dump's statements about databases.
+aurora_check_collations() {
+    aurora_fallbacks=
+    for aurora_name in $(printf '%s\n' "$1" | sed -n 's/^CREATE DATABASE .*`.* COLLATE \([a-z0-9_]*\) .*/\1/p' | sort -u); do
+        ! aurora_ask "set collation_server = '$aurora_name'" 2>/dev/null || continue
+        aurora_fallbacks="$aurora_fallbacks/^CREATE DATABASE /s/ COLLATE $aurora_name / /;"
+        aurora_fallbacks="$aurora_fallbacks/^ALTER DATABASE /s/ COLLATE $aurora_name / /;"
+        aurora_note "this server lacks the collation $aurora_name, so a database has the default of its character set"
+    done
+}
+
+# A table that is created later gets the collation of its database, and can have no foreign key to one with another.
+aurora_note_missing_collation() {
+    aurora_other=$(aurora_ask "select concat(default_collation_name, ', unlike tables with '," \
+        "group_concat(distinct table_collation separator ', ')) from information_schema.schemata, information_schema.tables" \
+        "where schema_name = $(aurora_quote "$aurora_database") and table_schema = $(aurora_quote "$aurora_database")" \
+        "and table_collation <> default_collation_name group by default_collation_name") || exit
+    [ -z "$aurora_other" ] || aurora_note "the dump lacks the collation of the database itself, which --databases writes." \
+        "It has $aurora_other"
+}
+
+# Loads the dump's only database as the job's, whatever it was called. $1: as for aurora_check_collations.
+aurora_load_as_own() {
+    aurora_renaming='s|^CREATE DATABASE .*`.*\(/\*!40100 DEFAULT [A-Za-z0-9_ ]*\*/\).*;$|ALTER DATABASE \1;|'
+    aurora_renaming=$aurora_renaming';s/^CREATE DATABASE .*;$//;s/^USE `.*`;$//;s/^ALTER DATABASE `[^`]*`/ALTER DATABASE/'
+    aurora_drop_system_databases | aurora_adapt_foreign "$(aurora_choose_definer)" "$aurora_fallbacks$aurora_renaming" |
+        aurora_execute --database="$aurora_database" || exit
+
+    case $1 in *'CREATE DATABASE '*) ;; *) aurora_note_missing_collation ;; esac
+    ! grep -q '^USE `mysql`;$' "$aurora_spool" || aurora_note "the dump's accounts are left out"
+}
+
 aurora_load_foreign() {
     aurora_spool_dump "$aurora_directory"
-    aurora_n_databases=$(aurora_drop_system_databases | sed -n '/^USE `/p' | sort -u | wc -l)
+    aurora_outline=$(aurora_drop_system_databases | sed -n '/^USE `/p;/^CREATE DATABASE /p' | sort -u)
+    aurora_n_databases=$(printf '%s\n' "$aurora_outline" | grep -c '^USE ')
+    aurora_check_collations "$aurora_outline"
     [ -z "$aurora_database" ] || aurora_empty_database || exit
 
-    # A single database becomes the job's, whatever it was called. Several keep their names.
     if [ "$aurora_n_databases" -le 1 ] && [ -n "$aurora_database" ]; then
-        aurora_drop_system_databases | aurora_adapt_foreign "$(aurora_choose_definer)" \
-            's/^CREATE DATABASE .*;$//;s/^USE `.*`;$//;s/^ALTER DATABASE `[^`]*`/ALTER DATABASE/' |
-            aurora_execute --database="$aurora_database" || exit
+        aurora_load_as_own "$aurora_outline"
     elif [ "$aurora_n_databases" -ge 1 ]; then
-        aurora_drop_system_databases | aurora_adapt_foreign CURRENT_USER '' | aurora_execute || exit
-        aurora_notes="the databases have kept their names, and the dump's accounts are left out"
+        # The job's database exists already, so it must be told its collation.
+        aurora_altering='s|^CREATE DATABASE [^`]*\(`.*`\) \(/\*!40100 DEFAULT [A-Za-z0-9_ ]*\*/\).*;$|& ALTER DATABASE \1 \2;|'
+        aurora_drop_system_databases | aurora_adapt_foreign CURRENT_USER "$aurora_fallbacks$aurora_altering" |
+            aurora_execute || exit
+        aurora_note "the databases have kept their names, and the dump's accounts are left out"
     else
         aurora_fail "the dump names no database. Set the job's MYSQL_DATABASE to the one that the application uses"
     fi

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_data
+# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_data and aurora_warning
 # Runs aurora_load in a loader, and aurora_check after its restart (core/platform/backup/transfer/README.md). Without Docker, it also
 # runs the job's command meanwhile.
 
@@ -47,6 +47,18 @@ aurora_spool_dump() {
 
     # A dump may have any encoding, and binary data.
     export LC_ALL=C
+}
+
+# For a preset: adds its arguments to the warning of its load.
+aurora_note() {
+    aurora_notes="${aurora_notes:+$aurora_notes; }$*"
+}
+
+# The warning must fit into DUMP_WARNING_BYTES of dump_script.h.
+aurora_print_notes() {
+    [ "${aurora_notes-}" ] || return 0
+    [ ${#aurora_notes} -le 2000 ] || aurora_notes="$(printf %.1990s "$aurora_notes") and more"
+    printf '%s%.2000s\n' "$aurora_warning" "$aurora_notes" >&2
 }
 
 # For a preset, after its load: notes what aurora_list prints, in the server's directory $1.

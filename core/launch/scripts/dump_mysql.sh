@@ -300,7 +300,7 @@ aurora_load_saved() {
 
     [ -z "$aurora_database" ] || aurora_require_database "$aurora_database"
     [ "$aurora_line" != "$aurora_whole" ] || aurora_notes=$(aurora_adapt_user) || exit
-    [ -z "$aurora_others" ] || aurora_notes="${aurora_notes:+$aurora_notes; }$aurora_others"
+    [ -z "$aurora_others" ] || aurora_note "$aurora_others"
 }
 
 # shellcheck disable=SC2031 # it keeps its own login
@@ -330,6 +330,6 @@ aurora_load() {
 
     # After the restart, a generated password is unknown. So the list is that of the account which will check it.
     (MYSQL_PWD=$aurora_given aurora_session='' && aurora_connect 30 && aurora_note_tables "$aurora_directory") || exit
-    [ -z "$aurora_omitted" ] || aurora_notes="${aurora_notes:+$aurora_notes; }these settings are left out:$aurora_omitted"
-    [ -z "$aurora_notes" ] || printf '%s%.250s\n' "$aurora_warning" "$aurora_notes" >&2
+    [ -z "$aurora_omitted" ] || aurora_note "these settings are left out:$aurora_omitted"
+    aurora_print_notes
 }

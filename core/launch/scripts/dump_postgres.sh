@@ -1,5 +1,5 @@
-# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_in_docker and aurora_warning
-# The preset `postgres`. Needs dump.sh.
+# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_in_docker
+# The preset `postgres`. Needs dump.sh, and for a load also dump_load.sh and dump_adapt_postgres.sh.
 
 aurora_find_lock() {
     find "$@" -maxdepth 4 -name postmaster.pid | head -n 1
@@ -174,12 +174,13 @@ aurora_load_cluster() {
     aurora_first=$(aurora_psql -d template1 -c 'select 10::regrole' </dev/null) || exit
     aurora_clear || exit
     aurora_oid=$(aurora_psql -d template1 -c "select oid from pg_database where datname = 'postgres'" </dev/null) || exit
-    aurora_adapt "$aurora_own" "$aurora_first" "$aurora_oid" | aurora_psql -d postgres >/dev/null || exit
+    aurora_omitted=$(aurora_adapt "$aurora_own" "$aurora_first" "$aurora_oid" | aurora_run_sql postgres) || exit
+    aurora_note_omitted "$aurora_omitted"
     [ -z "$aurora_database" ] || aurora_require_database "$aurora_database"
 
     aurora_others=$(aurora_psql -d template1 -c "select left(string_agg(rolname, ', ' order by rolname), 90)
         from pg_authid where rolcanlogin and rolpassword is not null and rolname <> current_user" </dev/null 2>/dev/null)
-    aurora_notes=${aurora_others:+these accounts have the passwords of the copy: $aurora_others}
+    [ -z "$aurora_others" ] || aurora_note "these accounts have the passwords of the copy: $aurora_others"
 }
 
 # shellcheck disable=SC2031 # aurora_read_settings sets aurora_line
@@ -187,7 +188,9 @@ aurora_load() {
     aurora_connect 600
     aurora_database=$(aurora_setting POSTGRES_DB POSTGRES_USER)
     aurora_has_database "$aurora_database" || aurora_database=
-    export PGOPTIONS='-c default_transaction_read_only=off'
+
+    # The settings that the dump brings must not hinder its load.
+    export PGOPTIONS='-c default_transaction_read_only=off -c statement_timeout=0 -c role=none'
     aurora_read_settings
     case $aurora_line in
     'aurora foreign dump: '*) aurora_load_foreign "${aurora_line##* }" ;;
@@ -199,6 +202,6 @@ aurora_load() {
     vacuumdb -w --all --analyze-only </dev/null 2>/dev/null || :
 
     aurora_omitted=$(aurora_load_settings)
-    [ -z "$aurora_omitted" ] || aurora_notes="${aurora_notes:+$aurora_notes; }these settings are left out:$aurora_omitted"
-    [ -z "$aurora_notes" ] || printf '%s%.250s\n' "$aurora_warning" "$aurora_notes" >&2
+    [ -z "$aurora_omitted" ] || aurora_note "these settings are left out:$aurora_omitted"
+    aurora_print_notes
 }

@@ -216,7 +216,7 @@ static bool watch_session(const struct session *s, const char *volume, struct bu
     while (!volume || disk_has_room(volume, 0)) {
         if (poll(&(struct pollfd){ .fd = s->errors, .events = POLLIN }, 1, WATCH_MS) == 0) continue;
         if (!read_more(s->errors, b)) return true;
-        keep_last(b, MESSAGE_BYTES);
+        keep_last(b, DUMP_WARNING_BYTES);
     }
     return false;
 }
@@ -265,6 +265,7 @@ static bool run_session(const char *script, mover *move, const char *verb, struc
     bool is_moved = await_exit(child) == 0;
     const char *messages = as_ascii_line(&b), *warning = strstr(messages, DUMP_WARNING);
     if (warning && !*r->remark) (void)snprintf(r->remark, sizeof(r->remark), "%s", warning + strlen(DUMP_WARNING));
+    if (b.len > MESSAGE_BYTES) messages += b.len - MESSAGE_BYTES;
     if (status)
         copy_fail(r, "the command that %s the dump has exited with status %d%s%s", verb, status, *messages ? ": " : "",
                   messages);
