@@ -91,5 +91,10 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
         set_variable(e, TRANSFER_LAUNCH, str_c(t->dump.launch), a);
         if (t->side == SIDE_SENDER) set_variable(e, TRANSFER_HEARTBEAT, STR("1"), a);
     }
+    if (t->dump.new_image.n) {
+        set_variable(e, TRANSFER_NEW_IMAGE, t->dump.new_image, a);
+        set_variable(e, TRANSFER_LOGIN_SCRIPT, t->dump.login_script, a);
+        set_variable(e, TRANSFER_NEW_SCRIPT, t->dump.new_script, a);
+    }
     return info;
 }

@@ -57,13 +57,19 @@ static struct buf begin_script(const struct launch_plan *plan, const struct api_
     return script;
 }
 
-static struct str finish_script(struct buf *script, const struct launch_plan *plan, struct arena *a)
+/* Releases the script, and returns it with what gives it the variables of the task. */
+static struct str as_session(struct buf *script, const struct launch_plan *plan, struct arena *a)
 {
-    buf_adds(script, " && printf " DUMP_SUCCESS);
     const struct str words[] = { STR("/bin/sh"), STR("-c"), str_c(buf_cstr(script)) };
     struct str session = script_of_session(plan, plan->processes, words, 3, (struct str){ 0 }, a);
     buf_release(script);
     return session;
+}
+
+static struct str finish_script(struct buf *script, const struct launch_plan *plan, struct arena *a)
+{
+    buf_adds(script, " && printf " DUMP_SUCCESS);
+    return as_session(script, plan, a);
 }
 
 static bool is_official_image(const struct launch_plan *plan, const struct api_dump_method *dump)
@@ -83,6 +89,21 @@ struct str dump_save_script(const struct launch_plan *plan, const struct api_dum
     add_port_check(&script, plan, dump);
     buf_adds(&script, SCRIPT_DUMP_SAVE "aurora_run_save");
     return finish_script(&script, plan, a);
+}
+
+struct str dump_login_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a)
+{
+    assert(dump->kind == API_DUMP_KIND_POSTGRES);
+    struct buf script = begin_script(plan, dump);
+    buf_adds(&script, SCRIPT_DUMP_UPGRADE_POSTGRES "aurora_print_login");
+    return as_session(&script, plan, a);
+}
+
+struct str dump_new_image_script(void)
+{
+    return STR(SCRIPT_DUMP SCRIPT_DUMP_POSTGRES SCRIPT_DUMP_SAVE SCRIPT_DUMP_UPGRADE_POSTGRES
+               "aurora_take_login\n"
+               "if [ \"$1\" = compare ]; then aurora_print_newer; else aurora_run_save && printf " DUMP_SUCCESS "; fi");
 }
 
 static bool has_tcp_port(const struct launch_plan *plan)

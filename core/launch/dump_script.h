@@ -35,6 +35,11 @@ struct str dump_cover_script(const struct launch_plan *plan, const struct api_du
 /* Writes the dump to standard output. It gives up when its input ends. */
 struct str dump_save_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a);
 
+/* For an upgrade with the preset `postgres`: scripts/dump_upgrade_postgres.sh. The first runs in the old version's
+ * loader. The second runs in the new image, with the argument "compare" or "save". */
+struct str dump_login_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a);
+struct str dump_new_image_script(void);
+
 /* How a loader differs from its job, besides its isolation. */
 struct loader_options {
     bool is_rehearsal;

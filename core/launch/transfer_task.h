@@ -52,6 +52,9 @@ struct transfer_task {
         struct str task_id, script;
         struct str cover_script; /* only for a backup */
         const char *launch;      /* script_launch_word() */
+
+        /* Only for an upgrade whose new image may make the dump: dump_script.h. */
+        struct str new_image, login_script, new_script;
     } dump;
 };
 

@@ -2,6 +2,7 @@
 # How aurora-volume runs a script in a task. mesos/agent/transfer/program.h describes the variables.
 task=$AURORA_TRANSFER_TASK member=$AURORA_TRANSFER_TASK launch=$AURORA_TRANSFER_LAUNCH script=$AURORA_TRANSFER_SCRIPT
 pid=${AURORA_TRANSFER_PID-} container=${AURORA_TRANSFER_CONTAINER-} owner=${AURORA_TRANSFER_OWNER-}
+engine=${AURORA_TRANSFER_ENGINE:-docker}
 PATH=$PATH:/usr/sbin:/sbin
 
 # Sets runtime_dir to that flag of the agent, which has passed it to the first process of our own container.
@@ -19,6 +20,26 @@ send_heartbeats() {
     until read -r -t 1 _; (($? <= 128)); do echo; done
 }
 
+# Runs the script of an upgrade's new image, with these arguments. It gets the task's network, and as much memory.
+run_new_image() {
+    "$engine" run --rm --interactive --pull=never --log-driver=none --no-healthcheck "--network=container:$container" \
+        "--memory=$memory" --user=65534:65534 --read-only --cap-drop=ALL --security-opt=no-new-privileges \
+        --env=AURORA_DUMP_LOGIN "--env=AURORA_DUMP_HEARTBEAT=${AURORA_TRANSFER_HEARTBEAT-}" --entrypoint=/bin/sh -- \
+        "$AURORA_TRANSFER_NEW_IMAGE" -c "$AURORA_TRANSFER_NEW_SCRIPT" sh "$@"
+}
+
+# Whether the new image must make the dump. The task makes it if that image is on another agent, or cannot log in.
+new_image_saves() {
+    [[ ${AURORA_TRANSFER_NEW_IMAGE-} && $script != "${AURORA_TRANSFER_COVER-}" ]] || return
+    local newer=
+    export AURORA_DUMP_LOGIN
+    memory=$("$engine" inspect '--format={{.HostConfig.Memory}}' "$container") &&
+        AURORA_DUMP_LOGIN=$("$engine" exec "$container" /bin/sh -c "$AURORA_TRANSFER_LOGIN_SCRIPT") &&
+        newer=$(run_new_image compare)
+    [[ $newer ]] || echo "aurora-dump-warning: the new image could not read the server, so the old one has made the dump" >&2
+    [[ $newer == image ]]
+} </dev/null
+
 if [[ ! $pid$container ]]; then
     work_dir=${MESOS_SANDBOX%/slaves/*}
     find_run "$work_dir"
@@ -28,7 +49,11 @@ if [[ ! $pid$container ]]; then
 fi
 if [[ $container ]]; then
     [[ ! ${AURORA_TRANSFER_HEARTBEAT-} ]] || exec < <(send_heartbeats)
-    exec "${AURORA_TRANSFER_ENGINE:-docker}" exec --interactive "--env=AURORA_DUMP_HEARTBEAT=${AURORA_TRANSFER_HEARTBEAT-}" \
+    if new_image_saves; then
+        run_new_image save
+        exit
+    fi
+    exec "$engine" exec --interactive "--env=AURORA_DUMP_HEARTBEAT=${AURORA_TRANSFER_HEARTBEAT-}" \
         "$container" /bin/sh -c "$script"
 fi
 

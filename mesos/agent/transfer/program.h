@@ -31,6 +31,10 @@
 #define TRANSFER_LAUNCH "AURORA_TRANSFER_LAUNCH"
 /* For the sender of a dump: the script that prints which directories the dump covers (cover.h). */
 #define TRANSFER_COVER "AURORA_TRANSFER_COVER"
+/* For the sender of an upgrade whose new image may make the dump: dump_script.h. */
+#define TRANSFER_NEW_IMAGE "AURORA_TRANSFER_NEW_IMAGE"
+#define TRANSFER_LOGIN_SCRIPT "AURORA_TRANSFER_LOGIN_SCRIPT"
+#define TRANSFER_NEW_SCRIPT "AURORA_TRANSFER_NEW_SCRIPT"
 /* Set if the script takes a line of input for a heartbeat (dump_save.sh). */
 #define TRANSFER_HEARTBEAT "AURORA_TRANSFER_HEARTBEAT"
 

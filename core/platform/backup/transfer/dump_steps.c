@@ -39,6 +39,20 @@ static bool launch_beside(struct sched *s, struct operation *op, const struct ap
 
 /* ---------------- saving ---------------- */
 
+/* Only the pg_dumpall of the newer version writes all that this version needs. The agent compares the two. */
+static void offer_new_image(struct sched *s, const struct transfer *upgrade, struct str host, struct transfer_task *task)
+{
+    struct arena *a = &s->step.scratch;
+    const struct config *old = upgrade->old_config, *next = upgrade->target.config;
+    const struct api_dump_method *dump = task_dump_method(old->api, a);
+    if (dump->kind != API_DUMP_KIND_POSTGRES || !config_plan(next)->in_docker) return;
+
+    struct launch_image image = image_of_launch(s, next, host_is_loopback(host), a);
+    task->dump.new_image = image.reference.n ? image.reference : image_name(next->api);
+    task->dump.login_script = dump_login_script(config_plan(old), dump, a);
+    task->dump.new_script = dump_new_image_script();
+}
+
 bool dump_launch_sender(struct sched *s, struct operation *op)
 {
     struct api_volume_transfer *api = op->record.transfer;
@@ -57,6 +71,7 @@ bool dump_launch_sender(struct sched *s, struct operation *op)
 
     const struct launch_plan *plan = config_plan(config);
     struct transfer_task task = task_beside(op, server, SIDE_SENDER, dump_save_script(plan, dump, a));
+    if (upgrade) offer_new_image(s, upgrade, v->host, &task);
     task.dump.cover_script = dump_cover_script(plan, dump, upgrade ? DUMPS_LOADER : DUMPS_INSTANCE, a);
     task.backup = transfer_of(op)->backup;
     return launch_beside(s, op, v, task);
