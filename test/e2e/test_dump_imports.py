@@ -1,5 +1,7 @@
 """`volume import` of what pg_dump and mariadb-dump have written on another server, with other names and roles."""
 import gzip
+import re
+import shlex
 import subprocess
 import unittest
 from pathlib import Path
@@ -104,6 +106,91 @@ class PostgresTest(ForeignCase, ImagesCase):
         self.assert_loaded(self.dump("pg_dump -Ft -n public shop"))
         self.assert_loaded(self.dump("pg_dumpall"))
         self.assert_refused(b"-- only a comment\n", "the dump has no table")
+
+
+class PropertiesTest(ForeignCase):
+    """What belongs to a database itself, and to its roles."""
+
+    PROPERTIES = """select datdba::regrole, datcollate, datacl from pg_database where datname = current_database();
+        select setrole::regrole, setconfig from pg_db_role_setting where setdatabase <> 0 order by 1"""
+
+    def deploy(self, name: str, first_start: str = "", **variables: str) -> None:
+        job = numbered_rows.jobs(NOT_DUE)[name]
+        command = str(job["command"]).replace("initdb", "initdb -E UTF8 --locale=C.UTF-8")
+        single = f"echo {shlex.quote(first_start)} | postgres --single -D data/pg postgres"
+        command = command.replace("echo 'host", f"{single}; echo 'host")
+        self.c.start()
+        self.aurora("job run @db", job | {"command": command, "env": variables})
+
+    def sql(self, statements: str, database: str = "store") -> str:
+        client = f"{POSTGRES} psql -U shop -qAt -v ON_ERROR_STOP=1 {database}"
+        return str(self.shell(f"{client} <<<{shlex.quote(statements)}").stdout)
+
+    def test_an_archive_of_postgres(self) -> None:
+        self.deploy("pg", "create user app\ncreate database store owner app", POSTGRES_USER="shop", POSTGRES_DB="store")
+        self.sql("""create database hosted template template0 locale 'C'; create user reports;
+            alter database hosted set timezone = 'Europe/Berlin'; alter database hosted set search_path = sales, public;
+            alter database hosted set session_preload_libraries = absent; revoke all on database hosted from public;
+            alter role app in database hosted set work_mem = '7MB'; alter role reports in database hosted set jit = on;
+            alter role shop in database hosted set session_preload_libraries = plpgsql;
+            \\c hosted
+            create table orders as select 7 as n""")
+        said = self.load("@db/0", self.output(f"export {POSTGRES}; pg_dump -U shop -Fc hosted"))
+        self.assertIn("left out: ALTER DATABASE hosted SET session_preload_libraries, "
+                      "ALTER ROLE reports IN DATABASE hosted SET jit.", said)
+        self.assertEqual(self.sql(f"table orders; {self.PROPERTIES}").splitlines(), [
+            "7", "app|C|{app=CTc/app}", '-|{TimeZone=Europe/Berlin,"search_path=sales, public"}',
+            "shop|{session_preload_libraries=plpgsql}", "app|{work_mem=7MB}"])
+
+    def test_dumps_of_postgres_with_and_without_their_database(self) -> None:
+        self.deploy("pg", "create database store\nalter database store set work_mem = '7MB'",
+                    POSTGRES_USER="shop", POSTGRES_DB="store")
+        self.sql("create table orders as select 7 as n; alter database postgres set work_mem = '9MB'", "postgres")
+        plain, named = (self.output(f"export {POSTGRES}; pg_dump -U shop {option} postgres") for option in ("", "-C"))
+
+        self.assertIn("lacks the settings, rights and collation", self.load("@db/0", plain))
+        self.assertEqual(self.sql("table orders; show work_mem"), "7\n7MB\n")
+        self.assertNotIn("lacks", self.load("@db/0", named))
+        self.assertEqual(self.sql("table orders; show work_mem;\n\\c postgres\nshow work_mem"), "7\n9MB\n4MB\n")
+
+    def test_a_cluster_of_another_version(self) -> None:
+        self.deploy("pg", POSTGRES_USER="shop")
+        self.sql("""create user app; grant pg_read_all_data to app; create database store template template0 locale 'C';
+            alter role app set application_name = E'two;\\nlines'; alter role app set work_mem = '7MB';
+            \\c store
+            create function body() returns text language sql as $$select '\nGRANT a TO b GRANTED BY c;\n'$$""",
+                 "postgres")
+        question = """select md5(body()), pg_has_role('app', 'pg_read_all_data', 'member'),
+            has_schema_privilege('app', 'public', 'create')"""
+        body = self.sql(question).split("|")[0]
+
+        dump = self.output(f"export {POSTGRES}; pg_dumpall -U shop --clean").decode()
+        dump = re.sub("(Dumped by pg_dump version) .*", r"\1 14.1", dump).replace("GRANTED BY shop", "GRANTED BY gone")
+        dump = dump.replace("SET work_mem", "SET removed").replace("LOCALE = 'C';", "LOCALE = 'Klingon';")
+        self.assertRegex(self.load("@db/0", dump.encode()),
+                         "left out: ALTER ROLE app SET removed, DATABASE store .*'Klingon', GRANTED BY gone")
+        self.assertEqual(self.sql(question), f"{body}|t|t\n")
+        self.assertEqual(self.sql("select rolconfig from pg_roles where rolname = 'app'"),
+                         '{"application_name=two;\nlines"}\n')
+
+        # The errors of what was only tried are not shown.
+        said = self.load("@db/0", dump.replace("CREATE FUNCTION", "CREATE NOTHING").encode(), status=4)
+        self.assertIn('status 3: ERROR:  syntax error at or near "NOTHING"', said)
+
+    def test_the_collation_of_mariadb(self) -> None:
+        def load(dump: bytes) -> tuple[str, str]:
+            said = self.load("@db/0", dump)
+            return said, self.shell(numbered_rows.query("maria", "select @@collation_database")).stdout
+
+        self.deploy("maria", MYSQL_DATABASE="shop")
+        self.shell(numbered_rows.query("maria", """alter database shop collate utf8mb4_bin; create table t (k char);
+            create database other; create table other.t (k char)"""))
+        plain, named, both = (self.output(f"{MARIADB_DUMP} {names}") for names in ("shop", "-B shop", "-B shop other"))
+
+        self.assertEqual(load(named)[1], "utf8mb4_bin\n")
+        self.assertEqual(load(both)[1], "utf8mb4_bin\n")
+        self.assertIn("unlike tables with utf8mb4_bin", load(plain)[0])
+        self.assertIn("lacks the collation utf8mb4_new", load(named.replace(b"utf8mb4_bin */", b"utf8mb4_new */"))[0])
 
 
 class MariadbTest(ForeignCase, ImagesCase):

@@ -118,6 +118,27 @@ class RehearsedImagesTest(ImagesCase):
         newest = f"{RESTORE} --id {self.item('VOLUME')['copyId']}"
         self.assertIn("database is shop, but the dump has only gone", self.aurora(newest, status=4))
 
+    def test_the_newer_version_makes_the_dump_of_an_upgrade(self) -> None:
+        def upgrade(major: int) -> str:
+            """To an image whose pg_dumpall claims that version, and signs its dumps. Returns the signature."""
+            program = f"""#!/bin/sh
+                [ "$1" != --version ] || exec echo 'pg_dumpall (PostgreSQL) {major}.1'
+                "$0.real" "$@" && echo "COMMENT ON DATABASE shop IS 'by {major}';" """
+            replace = 'path=$(command -v pg_dumpall) && mv $path $path.real && echo "$0" >$path && chmod +x $path'
+            self.engine.run("run", "--name=step", "--network=none", "localhost/database:1",
+                            "sh", "-c", replace, program)
+            self.engine.run("commit", "step", f"localhost/database:v{major}")
+            self.engine.run("rm", "--volumes", "step")
+            self.aurora(f"{RESTORE} --job-file", self.job | {"docker": {"image": f"localhost/database:v{major}"}})
+            return self.psql("table orders; select shobj_description(oid, 'pg_database') from pg_database "
+                             "where datname = 'shop'")
+
+        self.deploy_postgres()
+        self.psql("create table orders as select 7 as n")
+        self.aurora("volume backup @db/0")
+        self.assertEqual(upgrade(99), "7\nby 99\n")
+        self.assertEqual(upgrade(9), "7\nby 99\n")
+
     def test_a_server_above_and_beside_its_volume(self) -> None:
         if "TEST_MESOS_BIN" in os.environ:
             give_helpers(self.c)

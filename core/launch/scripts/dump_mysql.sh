@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_in_docker and aurora_warning
-# The preset `mysql`, also for MariaDB. Needs dump.sh.
+# The preset `mysql`, also for MariaDB. Needs dump.sh, and for a load also dump_load.sh.
 #
 # Accounts are saved as statements, because the tables of the database `mysql` differ between major versions. Those of
 # the server and of the image's health check belong to each volume, and are left out.
@@ -299,7 +299,9 @@ aurora_load_saved() {
     aurora_others=$({ printf '%s\n' "$aurora_next" && cat && printf '%s\n' "$aurora_end"; } | aurora_execute) || exit
 
     [ -z "$aurora_database" ] || aurora_require_database "$aurora_database"
-    [ "$aurora_line" != "$aurora_whole" ] || aurora_notes=$(aurora_adapt_user) || exit
+    aurora_change=
+    [ "$aurora_line" != "$aurora_whole" ] || aurora_change=$(aurora_adapt_user) || exit
+    [ -z "$aurora_change" ] || aurora_note "$aurora_change"
     [ -z "$aurora_others" ] || aurora_note "$aurora_others"
 }
 
@@ -321,7 +323,7 @@ aurora_load() {
         aurora_session=', sql_log_bin = 0'
     fi
 
-    aurora_notes='' aurora_settings=''
+    aurora_settings=
     case $aurora_line in
     'aurora foreign dump: '*) aurora_load_foreign ;;
     *) aurora_load_saved ;;

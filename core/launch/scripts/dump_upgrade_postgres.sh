@@ -5,7 +5,7 @@
 # In the server's container: prints the variables with which another container logs in, as shell code.
 aurora_print_login() {
     aurora_connect 30
-    PGHOST=$aurora_address
+    export PGHOST="$aurora_address"
     for aurora_name in PGHOST PGPORT PGUSER PGPASSWORD; do
         eval "aurora_value=\$$aurora_name"
         printf "export %s='%s'\n" "$aurora_name" "$(printf '%s\n' "$aurora_value" | sed "s/'/'\\\\''/g")"
