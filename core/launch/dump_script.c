@@ -123,11 +123,13 @@ static struct buf begin_loader_script(const struct launch_plan *plan, const stru
 {
     struct buf script = begin_script(plan, dump);
     buf_adds(&script, SCRIPT_DUMP_LOAD);
-    if (dump->kind == API_DUMP_KIND_POSTGRES) buf_adds(&script, SCRIPT_DUMP_ADAPT_POSTGRES SCRIPT_DUMP_FOREIGN_POSTGRES);
+    if (dump->kind == API_DUMP_KIND_POSTGRES)
+        buf_adds(&script, SCRIPT_DUMP_ADAPT_POSTGRES SCRIPT_DUMP_FOREIGN_POSTGRES);
     if (dump->kind == API_DUMP_KIND_MYSQL) buf_adds(&script, SCRIPT_DUMP_FOREIGN_MYSQL);
     if (dump->kind == API_DUMP_KIND_COMMANDS) {
         buf_addf(&script, "aurora_original_kb=%lld\n", (long long)(options.original_bytes >> 10));
-        add_shell_word(&script, "aurora_directories=", options.directories.p ? options.directories : STR(""));
+        add_shell_word(&script, "aurora_census=", options.census.p ? options.census : STR(""));
+        add_shell_word(&script, " aurora_copied=", options.copied.p ? options.copied : STR(""));
         buf_adds(&script, "\n" SCRIPT_DUMP_COMMANDS);
     }
     if (options.ram_mb) buf_adds(&script, "trap 'aurora_report_kill \"" DUMP_NO_MEMORY "\"' EXIT\n");
@@ -174,6 +176,7 @@ struct str dump_cover_script(const struct launch_plan *plan, const struct api_du
         add_start(&script, plan, dump, false);
     }
     add_port_check(&script, plan, dump);
+    if (dump->kind == API_DUMP_KIND_COMMANDS) buf_adds(&script, "echo " DUMP_WANTS_CENSUS "\n");
     buf_adds(&script, "(aurora_cover) </dev/null");
     return finish_script(&script, plan, a);
 }

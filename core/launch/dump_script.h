@@ -20,9 +20,12 @@ enum { DUMP_WARNING_BYTES = 2048 }; /* with those words */
 #define DUMP_FOREIGN_ARCHIVE "aurora foreign dump: pg_restore\n"
 /* On the volume, from a load until its check. */
 #define DUMP_NOTES_FILE ".aurora-loaded"
-/* In a sender's last report, this precedes loader_options.directories. */
+/* This line of a cover asks the sender for a census (mesos/agent/transfer/census.h). */
+#define DUMP_WANTS_CENSUS "census"
+/* In a last report, this precedes the sender's census, or the directories that the receiver has filled with the
+ * copy's files, one in each line. */
 #define DUMP_DIRECTORIES_MARK "\naurora-dump-directories: "
-enum { DUMP_DIRECTORIES_BYTES = 300 };
+enum { DUMP_DIRECTORIES_BYTES = 4096 };
 
 enum dumped_task {
     DUMPS_INSTANCE,
@@ -43,7 +46,8 @@ struct str dump_new_image_script(void);
 /* How a loader differs from its job, besides its isolation. */
 struct loader_options {
     bool is_rehearsal;
-    struct str directories; /* of a rehearsal: those with files that the dump should have, each before a slash */
+    struct str census;      /* of a rehearsal: the files that the volume had */
+    struct str copied;      /* for a check: the directories that have got the copy's files, and so are not compared */
     bool is_restarted;      /* the dump has been loaded, and is now checked */
     int64_t ram_mb;         /* less than the job's; 0: the job's */
     int64_t original_bytes; /* of a rehearsal: what the volume took when the dump was made; 0: unknown */

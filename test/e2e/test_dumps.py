@@ -275,16 +275,48 @@ class DockerTest(DumpCase):
         copy = Path(self.c.dir, "copy").read_bytes()
         self.assertIn("changed", self.load("@db/0", copy[:-1000] + copy[-999:], status=4))
 
-    def test_a_rehearsal_misses_the_directories_that_a_dump_omits(self) -> None:
-        dump = {"save": "cat /srv/rows", "load": "cat >/srv/rows"}
+    def test_a_rehearsal_misses_the_files_that_a_dump_omits(self) -> None:
+        def rehearse(*names: str) -> str:
+            """Returns the error for a volume with these further files."""
+            paths = [self.files("db") / name for name in names]
+            for path in paths:
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_bytes(bytes(100_000 if "large" in path.name else 10))
+            self.aurora("volume backup @db/0")
+            for path in paths:
+                path.unlink()
+            self.wait(lambda: self.item("VOLUME").get("loadedCopyId") == self.item("VOLUME")["copyId"] or
+                      self.item("VOLUME").get("loadError") not in (None, *errors), "the rehearsal")
+            errors.append(self.item("VOLUME").get("loadError"))
+            return errors[-1] or ""
+
+        errors: list[str | None] = []
+        dump = {"save": "cat /srv/rows", "load": "cat >/srv/rows; mkdir -p /srv/base/7; touch /srv/base/7/x /srv/log.1"}
+        start = "mkdir -p /srv/uploads/tmp /srv/uploads/2027; touch /srv/uploads/.keep"
         self.c.start()
-        self.aurora("job run @db", service("mkdir -p /srv/uploads; trap exit TERM; sleep 9999 & wait",
-                                           docker={"image": BUSYBOX}, data=backup(dump, mount="/srv")))
-        self.wait((self.files("db") / "uploads").exists, "the start")
+        self.aurora("job run @db", service(f"{start}; trap exit TERM; sleep 9999 & wait", docker={"image": BUSYBOX},
+                                           data=backup(dump, mount="/srv")))
+        self.wait((self.files("db") / "uploads/.keep").exists, "the start")
         (self.files("db") / "rows").write_text("a row of the table\n")
-        (self.files("db") / "uploads/photo").write_text("teapot")
+
+        self.assertIn("lacks: uploads/photo.", rehearse("uploads/photo"))
+        self.assertIn("lacks: uploads/*[0-9]*/*.", rehearse("uploads/2027/photo"))
+        self.assertIn("lacks: upload[0-9]*.jpg.", rehearse("upload1.jpg", "upload2.jpg", "upload3.jpg"))
+        self.assertIn("lacks: a*large*one.", rehearse("a large [one"))
+        self.assertEqual(rehearse("lock", "pid", "rows-large", "log.8", "log.9-large", "base/16384/large"), "")
+
+    def test_a_rehearsal_compares_only_the_mount_that_the_load_writes(self) -> None:
+        dump = {"save": "cat /db/rows", "load": "cat >/db/rows"}
+        self.c.start()
+        self.aurora("job run @db", service("rm -rf /cache/*; touch /db/ready; trap exit TERM; sleep 9999 & wait",
+                                           docker={"image": BUSYBOX},
+                                           data=backup(dump, mounts={"cache": "/cache", "db": "/db"})))
+        self.wait((self.files("db") / "db/ready").exists, "the start")
+        for name in "db/rows", "db/uploads/photo", "cache/pages/home":
+            (self.files("db") / name).parent.mkdir(exist_ok=True)
+            (self.files("db") / name).write_text("a row of the table\n")
         self.aurora("volume backup @db/0")
-        self.assertIn("had files in uploads", self.await_rehearsal()["loadError"])
+        self.assertIn("lacks: uploads/photo.", self.await_rehearsal()["loadError"])
 
     @in_ci
     def test_another_image_gets_each_row_that_a_client_has_written(self) -> None:

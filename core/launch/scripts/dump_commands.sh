@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_warning, aurora_data, aurora_original_kb and aurora_directories
+# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_warning, aurora_data and the options of a loader
 # Checks a load with the job's own commands: after a restart, `save` must print more than on an empty volume.
 # Needs dump.sh and dump_load.sh.
 
@@ -47,20 +47,54 @@ aurora_check_empty_dump() {
             "restored one has ${aurora_kb:-0} KB. Check that \"save\" reads the job's data"
 }
 
-# The names of a database's files may change with a load, but not those of its directories.
-aurora_check_directories() (
-    IFS=/
-    set -f
-    for aurora_name in $aurora_directories; do
-        [ -d "$aurora_data/$aurora_name" ] && [ "$(ls -A "$aurora_data/$aurora_name/" 2>&1)" ] && continue
-        aurora_fail "the volume had files in $aurora_name, and the restored one has none. Let \"save\" print them," \
-            'or give that directory its own name in "data.mounts"'
+# Whether a file below one of the directories $2... matches the pattern $1.
+aurora_has_file() (
+    aurora_pattern=$1
+    shift
+    for aurora_top; do
+        for aurora_file in "$aurora_top"/$aurora_pattern; do
+            [ ! -f "$aurora_file" ] || exit 0
+        done
     done
+    exit 1
 )
 
+# Prints the lines of the census (mesos/agent/transfer/census.h) that no file matches. A file weighs most if its
+# subdirectory now has no file at all.
+aurora_print_missing() {
+    printf '%s\n' "$aurora_census" | while read -r aurora_weight aurora_pattern; do
+        case $aurora_weight in
+        ./*) aurora_directory=$aurora_weight && continue ;;
+        [123]) ;;
+        *) continue ;;
+        esac
+        case "
+$aurora_copied" in *"
+$aurora_directory
+"*) continue ;; esac
+
+        ! aurora_with_data aurora_has_file "$aurora_pattern" || continue
+        case $aurora_pattern in */*) aurora_with_data aurora_has_file "${aurora_pattern%/*}/*" || aurora_weight=3 ;; esac
+        printf '%s %s\n' "$aurora_weight" "$aurora_pattern"
+    done
+}
+
+# A running server has a few small files that no dump needs, such as locks. So two of those may be missing.
+aurora_check_files() {
+    aurora_print_missing | {
+        aurora_sum=0 aurora_names=''
+        while read -r aurora_weight aurora_pattern; do
+            aurora_sum=$((aurora_sum + aurora_weight))
+            [ ${#aurora_names} -gt 80 ] || aurora_names=$aurora_names${aurora_names:+, }$aurora_pattern
+        done
+        [ "$aurora_sum" -le 2 ] ||
+            aurora_fail "the volume had files that the restored one lacks: $aurora_names. Let \"save\" print them, give" \
+                'their directory its own name in "data.mounts", or name them in "data.backup.exclude"'
+    }
+}
+
 # Data may expire, so only the loss of all that the dump had is an error.
-aurora_check() {
-    aurora_check_directories || exit
+aurora_check_size() {
     command -v tee >/dev/null && command -v wc >/dev/null || return 0
     read -r aurora_empty aurora_loaded <"$aurora_sizes" && rm "$aurora_sizes" || exit
     aurora_saved=$(aurora_measure) || aurora_fail '"save" fails on the loaded data'
@@ -71,4 +105,9 @@ aurora_check() {
             '"load" has written outside the volume, the server has overwritten its files, or all data has expired'
     fi
     [ "$aurora_empty" = 0 ] || aurora_exceeds "$aurora_loaded" "$aurora_empty" || aurora_check_empty_dump
+}
+
+aurora_check() {
+    aurora_check_size || exit
+    aurora_check_files
 }

@@ -246,7 +246,7 @@ struct StoredOffsiteItem {
   20: optional i64 rehearsalDueMs
   /** Since when it has had dumps that must be rehearsed. */
   21: optional i64 dumpedSinceMs
-  /** The directories with files that the load of the newest dump must bring back, each before a slash. */
+  /** The files that the load of the newest dump must bring back: mesos/agent/transfer/census.h. */
   22: optional binary dumpedDirectories
   /** The newest copy and its series, if that copy is incomplete. All other fields describe the newest whole one. */
   23: optional string incompleteCopyId

@@ -20,6 +20,7 @@ struct cover cover_parse(struct str lines, struct arena *a)
         struct str line = str_cut(&lines, '\n');
         int64_t secs;
         if (str_eq(line, STR("exact"))) c.is_exact = true;
+        if (str_eq(line, STR(DUMP_WANTS_CENSUS))) c.wants_census = true;
         if (text_parse_i64(line, &secs)) c.idle_secs = (time_t)secs;
         if (str_has_prefix(line, "./") && line.p[line.n - 1] == '/' && c.n < MOST_DIRECTORIES)
             c.directories[c.n++] = arena_str(a, line);
@@ -102,21 +103,6 @@ bool cover_omits_files(const struct cover *c, const char *volume)
     return search_from((struct search){ .cover = c, .where = OUTSIDE }, volume, STR("./"));
 }
 
-void cover_list_subdirectories(const char *volume, struct str directory, struct buf *out)
-{
-    struct arena a = { 0 };
-    int top = open(volume, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *list = top < 0 ? NULL : path_list_beneath(top, directory.p);
-    for (const char *name; list && (name = path_next_name(list));) {
-        bool fits = out->len + strlen(name) < DUMP_DIRECTORIES_BYTES;
-        if (!fits || strcmp(name, IMAGE_VOLUMES_DIRECTORY) == 0) continue;
-        if (has_file(volume, arena_strf(&a, "%s%s/", directory.p, name), 0)) buf_addf(out, "%s/", name);
-    }
-    if (list) closedir(list);
-    if (top >= 0) close(top);
-    arena_release(&a);
-}
-
 /* ---------------- a job's own commands ---------------- */
 
 void cover_narrow_for_backup(struct cover *c, const char *volume)
@@ -132,12 +118,16 @@ void cover_narrow_for_backup(struct cover *c, const char *volume)
     c->n = n == 1 ? 1 : 0;
 }
 
-void cover_narrow_for_restore(struct cover *c, const char *volume)
+void cover_narrow_for_restore(struct cover *c, const char *volume, struct buf *removed)
 {
     if (c->is_exact) return;
 
     uint32_t n = 0;
-    for (uint32_t i = 0; i < c->n; i++)
-        if (has_file(volume, c->directories[i], c->idle_secs)) c->directories[n++] = c->directories[i];
+    for (uint32_t i = 0; i < c->n; i++) {
+        if (has_file(volume, c->directories[i], c->idle_secs))
+            c->directories[n++] = c->directories[i];
+        else
+            buf_addf(removed, "%s\n", c->directories[i].p);
+    }
     c->n = n;
 }

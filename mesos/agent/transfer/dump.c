@@ -1,6 +1,7 @@
 #include "mesos/agent/transfer/dump.h"
 
 #include "mesos/agent/transfer/dump_files.h"
+#include "mesos/agent/transfer/census.h"
 #include "mesos/agent/transfer/program.h"
 #include "mesos/agent/transfer/writer.h"
 #include "net/archive_sum.h"
@@ -45,6 +46,13 @@ struct dump {
 
 /* Moves a session's bytes. It runs in a process of its own. */
 typedef bool mover(const struct session *s, struct dump *d);
+
+/* Moves the text into the last report. */
+static void report_directories(struct dump *d, struct buf *text)
+{
+    (void)snprintf(d->result->directories, sizeof(d->result->directories), "%s", buf_cstr(text));
+    buf_release(text);
+}
 
 static bool ends_with_success(const struct buf *b)
 {
@@ -157,7 +165,9 @@ static bool feed_up_to_files(const struct session *s, struct dump *d, struct arc
 static bool restore_files(struct dump *d, struct archive_sum *sum, struct buf *cover_lines)
 {
     struct cover cover = cover_parse(str_c(buf_cstr(cover_lines)), &d->arena);
-    cover_narrow_for_restore(&cover, d->volume);
+    struct buf copied = { 0 };
+    cover_narrow_for_restore(&cover, d->volume, &copied);
+    report_directories(d, &copied);
     if (!cover.is_exact && cover.n > 1)
         (void)snprintf(d->result->remark, sizeof(d->result->remark),
                        "the load has written into %u directories of the volume, such as %.60s and %.60s, so those "
@@ -305,23 +315,22 @@ static void choose_boundary(struct dump *d)
 static bool plan_files(struct dump *d, struct cover *cover)
 {
     if (!ask_for_cover(d, cover)) return false;
+
+    /* Only a rehearsal can tell whether a job's own commands cover all of their directory. */
+    struct buf census = { 0 };
+    if (cover->wants_census) census_take(cover, d->volume, &census);
+    report_directories(d, &census);
+
     cover_narrow_for_backup(cover, d->volume);
     d->options.cover = cover;
     if (cover_omits_files(cover, d->volume)) choose_boundary(d);
-
-    /* Only a rehearsal can tell whether a job's own commands cover all of their directory. */
-    if (cover->is_exact || !cover->n) return true;
-    struct buf names = { 0 };
-    cover_list_subdirectories(d->volume, cover->directories[0], &names);
-    (void)snprintf(d->result->directories, sizeof(d->result->directories), "%s", buf_cstr(&names));
-    buf_release(&names);
     return true;
 }
 
 bool dump_save(int fd, const char *volume, const struct copy_options *o, struct copy_result *r)
 {
     struct dump d = { .fd = fd, .volume = volume, .options = *o, .result = r };
-    struct cover cover;
+    struct cover cover = { 0 };
 
     /* The check of a loaded dump is run like one that saves, and has no cover. */
     bool ok = !getenv(TRANSFER_COVER) || plan_files(&d, &cover);

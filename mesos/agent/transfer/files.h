@@ -60,7 +60,7 @@ struct copy_result {
     uint64_t losses[N_LOSSES];
     char first_loss[128]; /* the name of its entry */
     char remark[DUMP_WARNING_BYTES];
-    char directories[DUMP_DIRECTORIES_BYTES + 1]; /* that the load of a dump must bring back */
+    char directories[DUMP_DIRECTORIES_BYTES + 1]; /* see DUMP_DIRECTORIES_MARK */
     char layout[TRANSFER_LAYOUT_BYTES + 1];       /* of the archive that was unpacked */
     char lacks[TRANSFER_LACKS_BYTES + 1];         /* what the archive lacks, and why; empty: it is whole */
     char error[768];                              /* the first one */

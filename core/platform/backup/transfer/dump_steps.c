@@ -40,7 +40,8 @@ static bool launch_beside(struct sched *s, struct operation *op, const struct ap
 /* ---------------- saving ---------------- */
 
 /* Only the pg_dumpall of the newer version writes all that this version needs. The agent compares the two. */
-static void offer_new_image(struct sched *s, const struct transfer *upgrade, struct str host, struct transfer_task *task)
+static void offer_new_image(struct sched *s, const struct transfer *upgrade, struct str host,
+                            struct transfer_task *task)
 {
     struct arena *a = &s->step.scratch;
     const struct config *old = upgrade->old_config, *next = upgrade->target.config;
@@ -427,7 +428,9 @@ bool dump_launch_checker(struct sched *s, struct operation *op)
     const struct transfer *t = transfer_of(op);
     struct arena *a = &s->step.scratch;
     const struct api_dump_method *dump = task_dump_method(t->target.config->api, a);
-    struct str script = dump_check_script(config_plan(t->target.config), dump, t->load.options, a);
+    struct loader_options options = t->load.options;
+    options.copied = t->dumped_directories;
+    struct str script = dump_check_script(config_plan(t->target.config), dump, options, a);
     return launch_beside(s, op, target_of(s, op), task_beside(op, t->load.loader, SIDE_SENDER, script));
 }
 
@@ -457,5 +460,5 @@ struct str transfer_dumped_directories(const struct sched *s, struct str id)
 void transfer_expect_directories(struct sched *s, struct str id, struct str directories)
 {
     struct operation *op = operation_find(s, id);
-    transfer_of(op)->load.options.directories = arena_str(&op->arena, directories);
+    transfer_of(op)->load.options.census = arena_str(&op->arena, directories);
 }

@@ -81,7 +81,7 @@ struct transfer {
     struct load_work load;
     struct api_job_configuration *new_job; /* may be NULL */
     struct str copied_layout;              /* of an imported archive: layout_text() */
-    struct str dumped_directories;         /* loader_options.directories */
+    struct str dumped_directories;         /* what follows DUMP_DIRECTORIES_MARK */
     struct backup_terms backup;
     int64_t listing; /* transfer_listing() */
     transfer_deployer *deploy;
