@@ -260,6 +260,9 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
     task.dump.task_id = arena_str(a, task.dump.task_id);
     task.dump.script = arena_str(a, task.dump.script);
     task.dump.cover_script = arena_str(a, task.dump.cover_script);
+    task.dump.new_image = arena_str(a, task.dump.new_image);
+    task.dump.login_script = arena_str(a, task.dump.login_script);
+    task.dump.new_script = arena_str(a, task.dump.new_script);
     op->transfer = ARENA_COPY(a, &task);
 
     record_task(s, owner, transfer_task_id(task.transfer_id, task.side, a), &o->offer, &r);
