@@ -14,13 +14,21 @@ END
     [ "$aurora_version" -ge 170000 ] ||
         echo '/^SET idle_in_transaction_session_timeout = 0;$/{n;s/^SET transaction_timeout = 0;$//;}'
 
-    # Up to version 14, every role could create tables in the schema public, and a dump states only what differs from that.
-    [ "$aurora_version" -lt 150000 ] || cat <<'END'
-/^-- Dumped by pg_dump version (9|1[0-4])\./h
-/^-- (Name: |PostgreSQL database dump complete$)/{
+    # Up to version 14, every role may create tables in the schema public, and later only the database's owner. A dump
+    # states what differs from the rule of its pg_dump, so that rule is set up before each database's first entry.
+    if [ "$aurora_version" -ge 150000 ]; then
+        aurora_other='9|1[0-4]' aurora_rule="'grant all on schema public to public'"
+    else
+        aurora_other='1[5-9]|[2-9][0-9]'
+        aurora_rule="'revoke create on schema public from public', 'alter schema public owner to ' || datdba::regrole"
+    fi
+    cat <<END
+/^-- Dumped by pg_dump version ($aurora_other)[^0-9]/h
+/^-- (Name: |PostgreSQL database dump complete\$)/{
 /; Type: DATABASE;/!{
 x
-s/^-- Dumped .*/select 'grant all on schema public to public' from pg_namespace where nspname = 'public' \\gexec/p
+s/^-- Dumped .*/select $aurora_rule from pg_database, pg_namespace\\
+where datname = current_database() and nspname = 'public' \\\\gexec/p
 s/.*//
 x
 }
