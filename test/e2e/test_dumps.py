@@ -293,9 +293,11 @@ class DockerTest(DumpCase):
         errors: list[str | None] = []
         dump = {"save": "cat /srv/rows", "load": "cat >/srv/rows; mkdir -p /srv/base/7; touch /srv/base/7/x /srv/log.1"}
         start = "mkdir -p /srv/uploads/tmp /srv/uploads/2027; touch /srv/uploads/.keep"
+        data = backup(dump, mount="/srv")
+        data["backup"]["exclude"] = ["cache"]
         self.c.start()
         self.aurora("job run @db", service(f"{start}; trap exit TERM; sleep 9999 & wait", docker={"image": BUSYBOX},
-                                           data=backup(dump, mount="/srv")))
+                                           data=data))
         self.wait((self.files("db") / "uploads/.keep").exists, "the start")
         (self.files("db") / "rows").write_text("a row of the table\n")
 
@@ -303,7 +305,8 @@ class DockerTest(DumpCase):
         self.assertIn("lacks: uploads/*[0-9]*/*.", rehearse("uploads/2027/photo"))
         self.assertIn("lacks: upload[0-9]*.jpg.", rehearse("upload1.jpg", "upload2.jpg", "upload3.jpg"))
         self.assertIn("lacks: a*large*one.", rehearse("a large [one"))
-        self.assertEqual(rehearse("lock", "pid", "rows-large", "log.8", "log.9-large", "base/16384/large"), "")
+        self.assertEqual(rehearse("lock", "pid", "rows-large", "log.8", "log.9-large", "base/16384/large",
+                                  "cache/large"), "")
 
     def test_a_rehearsal_compares_only_the_mount_that_the_load_writes(self) -> None:
         dump = {"save": "cat /db/rows", "load": "cat >/db/rows"}

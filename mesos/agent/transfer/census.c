@@ -24,6 +24,7 @@ struct kind {
 
 struct walk {
     const struct cover *cover;
+    const struct copy_options *options;
     struct buf path;    /* of the directory, in the volume */
     struct buf pattern; /* of the directory, below that of the cover: empty, or with a slash at its end */
     unsigned depth;
@@ -97,10 +98,11 @@ static bool is_exempt(struct walk *w, const char *name)
 
     size_t length = w->path.len;
     buf_addf(&w->path, "%s/", name);
-    bool is_other = false;
-    for (uint32_t i = 0; i < w->cover->n; i++) is_other |= str_eq(w->cover->directories[i], str_c(buf_cstr(&w->path)));
+    bool is_left_out = copy_leaves_out(w->options, buf_cstr(&w->path));
+    for (uint32_t i = 0; i < w->cover->n; i++)
+        is_left_out |= str_eq(w->cover->directories[i], str_c(buf_cstr(&w->path)));
     w->path.len = length;
-    return is_other;
+    return is_left_out;
 }
 
 /* Returns the number of kinds. */
@@ -211,12 +213,12 @@ static void add_directory(struct walk *w, int parent, const char *name, size_t e
     closedir(list);
 }
 
-void census_take(const struct cover *c, const char *volume, struct buf *out)
+void census_take(const struct cover *c, const char *volume, const struct copy_options *o, struct buf *out)
 {
     int top = open(volume, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (top < 0) return;
 
-    struct walk w = { .cover = c, .out = out };
+    struct walk w = { .cover = c, .options = o, .out = out };
     size_t end = out->len + DUMP_DIRECTORIES_BYTES;
     for (uint32_t i = 0; i < c->n; i++) {
         /* The check looks only into the job's own mounts. */

@@ -10,9 +10,10 @@
 #ifndef AURORA_MESOS_AGENT_TRANSFER_CENSUS_H
 #define AURORA_MESOS_AGENT_TRANSFER_CENSUS_H
 
-#include "mesos/agent/transfer/cover.h"
+#include "mesos/agent/transfer/files.h"
 
-/* Appends at most DUMP_DIRECTORIES_BYTES. Where there are too many names, each directory gets a share. */
-void census_take(const struct cover *c, const char *volume, struct buf *out);
+/* Appends at most DUMP_DIRECTORIES_BYTES, without what `exclude` names. `o` has no cover yet.
+ * Where there are too many names, each directory gets a share. */
+void census_take(const struct cover *c, const char *volume, const struct copy_options *o, struct buf *out);
 
 #endif

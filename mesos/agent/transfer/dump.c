@@ -318,7 +318,7 @@ static bool plan_files(struct dump *d, struct cover *cover)
 
     /* Only a rehearsal can tell whether a job's own commands cover all of their directory. */
     struct buf census = { 0 };
-    if (cover->wants_census) census_take(cover, d->volume, &census);
+    if (cover->wants_census) census_take(cover, d->volume, &d->options, &census);
     report_directories(d, &census);
 
     cover_narrow_for_backup(cover, d->volume);
