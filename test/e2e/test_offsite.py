@@ -91,23 +91,6 @@ class CopiesTest(OffsiteCase):
         self.aurora("volume restore --yes --from @db/0 @new/0 --job-file", service())
         self.assertEqual(tree(self.files("new")), before)
 
-    def test_the_empty_copy_of_a_new_directory_does_not_hide_the_full_one(self):
-        self.start()
-        web = {"job": "www-data/prod/web", **service(storage={"up": "up"}, stop="0s")}
-        application = {"application": "www-data/prod/site", "jobs": [web]}
-        photo = self.storage / "www-data/prod/up/photo"
-        self.aurora("job run", application)
-        photo.write_bytes(os.urandom(1 << 20))
-        self.aurora("app destroy --yes --with-data @site")
-        full, = self.repository.copies("directory/www-data/prod/up")
-
-        self.aurora("job run", application)
-        for _ in range(2):
-            self.aurora("volume backup --shared @up")
-            self.assertIn(full["short_id"], self.aurora("volume restore --shared --stop --yes @up", status=4))
-        self.aurora(f"volume restore --shared --stop --yes --id {full['short_id']} @up")
-        self.assertEqual(photo.stat().st_size, 1 << 20)
-
     @extended
     def test_a_copy_is_restored_whatever_the_size_of_its_job(self):
         self.start()
@@ -180,6 +163,23 @@ class MountingCase(OffsiteCase):
 
 
 class DirectoriesTest(MountingCase):
+    def test_the_empty_copy_of_a_new_directory_does_not_hide_the_full_one(self):
+        self.start()
+        web = {"job": "www-data/prod/web", **service(storage={"up": "up"}, stop="0s")}
+        application = {"application": "www-data/prod/site", "jobs": [web]}
+        photo = self.storage / "www-data/prod/up/photo"
+        self.aurora("job run", application)
+        photo.write_bytes(os.urandom(1 << 20))
+        self.aurora("app destroy --yes --with-data @site")
+        full, = self.repository.copies("directory/www-data/prod/up")
+
+        self.aurora("job run", application)
+        for _ in range(2):
+            self.aurora("volume backup --shared @up")
+            self.assertIn(full["short_id"], self.aurora("volume restore --shared --stop --yes @up", status=4))
+        self.aurora(f"volume restore --shared --stop --yes --id {full['short_id']} @up")
+        self.assertEqual(photo.stat().st_size, 1 << 20)
+
     def test_a_file_that_cannot_be_copied_costs_only_itself(self):
         self.start()
         self.aurora("job run @web", service(storage={"up": "up"}, stop="0s"))

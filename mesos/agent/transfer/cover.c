@@ -36,10 +36,11 @@ static bool lies_within(const char *path, const char *directory)
 
 bool cover_includes(const struct cover *c, const char *path)
 {
-    /* The VOLUMEs of an image are no part of a mount of the whole volume. */
-    bool is_of_image = lies_within(path, "./" IMAGE_VOLUMES_DIRECTORY "/");
+    /* The directories of other paths are no part of a mount of the whole volume. */
+    bool is_of_other_path =
+        lies_within(path, "./" IMAGE_VOLUMES_DIRECTORY "/") || str_has_prefix(str_c(path), "./" HIDDEN_MOUNT_PREFIX);
     for (uint32_t i = 0; c && i < c->n; i++) {
-        if (is_of_image && str_eq(c->directories[i], STR("./"))) continue;
+        if (is_of_other_path && str_eq(c->directories[i], STR("./"))) continue;
         if (lies_within(path, c->directories[i].p)) return true;
     }
     return false;
