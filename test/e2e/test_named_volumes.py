@@ -67,7 +67,6 @@ class NamesTest(AgentCase):
         # The same image does not make the line optional.
         self.assertIn("scratch: [/html]", self.aurora("job run @db", unnamed | {"docker": blog("2")}, status=10))
 
-    @in_ci
     def test_a_release_is_refused_before_its_first_change(self) -> None:
         self.start()
         web = service(IDLE, docker={"image": BUSYBOX}, data=None)
@@ -77,7 +76,6 @@ class NamesTest(AgentCase):
         self.assertRegex(self.aurora("job run", changed, status=4), r"(?s)No job was changed.*scratch: \[/html\]")
         self.assertEqual((self.running("web"), self.running("db")), before)
 
-    @in_ci
     def test_a_directory_is_filled_once(self) -> None:
         self.start()
         fields = {"data": {"size": 50, "mounts": {"www": "/www", "own": "/own"}}, "storage": {"deep": "/deep"}}
