@@ -4,6 +4,7 @@
 #include "core/launch/docker_parameters.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/task_secrets.h"
+#include "core/record/facts.h"
 #include "core/record/images.h"
 #include "core/replace/pulls.h"
 #include "core/sched/parked_calls.h"
@@ -47,6 +48,7 @@ static bool names_less(const struct launch_plan *plan, const struct launch_plan 
 static const struct launch_plan *last_plan(struct sched *s, const struct api_task_config *task)
 {
     const struct api_task_config *last = volumes_last_config(s->store, task->job);
+    if (!last) last = job_config(s, task->job); /* its tasks have been pruned */
     return task_data_mb(last) ? launch_plan_make(last, &s->step.scratch) : NULL;
 }
 

@@ -88,6 +88,12 @@ class NamesTest(AgentCase):
         self.aurora("job restart @db")
         self.assertEqual(self.shell("ls /www"), [])
 
+    def test_a_mount_at_a_link_of_the_image_is_filled(self) -> None:
+        self.start()
+        image = build_image("linked:1", "mkdir -p /real/files; echo seed >/real/files/seed; ln -s real/files /www")
+        self.aurora("job run @db", service(IDLE, docker=image, data={"size": 50, "mount": "/www"}))
+        self.assertEqual(self.shell("cat /www/seed"), ["seed"])
+
     def test_the_user_of_an_image_owns_a_whole_volume_and_others_still_write_storage(self) -> None:
         self.start()
         other = {"image": ENGINE.add_image("localhost/other:1", settings=("USER 77",))}

@@ -1,5 +1,6 @@
 #include "core/placement/volumes/file_searches.h"
 
+#include "core/base/limits.h"
 #include "core/base/uuid.h"
 #include "core/launch/task_members.h"
 #include "core/placement/offers/offers.h"
@@ -106,6 +107,9 @@ static void begin(struct sched *s, struct searched_place place)
 
 enum file_search_result file_search_ask(struct sched *s, struct searched_place place, int64_t since_ms)
 {
+    /* The path may be that of a request which has not been validated yet. */
+    if (place.directory.n > LIMIT_TASK_FILE_PATH_BYTES) return FILES_POSSIBLE;
+
     struct file_search *f = find_search(s, place);
     if (f && (f->result == FILES_AWAITED || f->changed_ms >= since_ms)) return f->result;
     if (f) forget(s, f);

@@ -20,13 +20,18 @@ notes_directory() {
 forget_deleted_directories() {
   local other lines
   for other in "$notes"/[0-9]*; do
-    mapfile -t lines <"$other" 2>/dev/null || continue
+    mapfile -t lines 2>/dev/null <"$other" || continue
     [[ ! ${lines[2]-} || -e ${lines[2]} ]] || rm -rf "$other" "$notes/new-${other##*/}"
   done
 }
 
 write_note() {
   printf '%s\n' "$1" "$born" "$base$below" >"$note"
+}
+
+# Neither a trial that is not root's can, nor root on NFS with root_squash.
+can_give_files_away() {
+  ((EUID == 0)) && [[ -O $notes ]]
 }
 
 # Whether the current directory has a file. The directories of other paths do not count.
@@ -38,19 +43,20 @@ has_files() {
 # devices and set-id bits.
 unpack_image_files() (
   set -o pipefail
-  covered=()
-  for target in "${!sources[@]}"; do [[ $target != "$1"/* ]] || covered+=("--exclude=${1##*/}${target#"$1"}"); done
+  options=(--numeric-owner --anchored --no-wildcards)
+  can_give_files_away || options+=(--no-same-owner)
+  for target in "${!sources[@]}"; do [[ $target != "$1"/* ]] || options+=("--exclude=${1##*/}${target#"$1"}"); done
 
   # Docker has created the path as the helper's working directory if the image lacks it. Podman has not.
   if is_podman && ! "${engine[@]}" cp "$helper:$1/" - &>/dev/null; then
     mkdir -m 755 "./${1##*/}" || exit
   else
-    "${engine[@]}" cp "$helper:$1/" - | tar -xp --numeric-owner --anchored --no-wildcards "${covered[@]}" || exit
+    "${engine[@]}" cp "$helper:$1/" - | tar -xp "${options[@]}" || exit
   fi
   [[ -d ./${1##*/} && ! -L ./${1##*/} ]] || complain "the image's $1 must be a directory" || exit
   find . -type b,c -delete -o -type f -perm /6000 -exec chmod ug-s {} + || exit
 
-  ((EUID == 0)) || exec chmod -R a+rwX "./${1##*/}"
+  can_give_files_away || exec chmod -R a+rwX "./${1##*/}"
   [[ $files_owner == image ]] || chown -hR --reference="${sources[$in_sandbox]}" "./${1##*/}"
 )
 
@@ -58,12 +64,12 @@ unpack_image_files() (
 take_owner() {
   # A directory below a mount is ours until now.
   if [[ ! $is_mount ]]; then
-    [[ ! -O . ]] || { chown --reference="$1" . && chmod --reference="$1" .; }
+    [[ $(stat -c %u .) != "$(stat -c %u "$notes")" ]] || { chown --reference="$1" . && chmod --reference="$1" .; }
     return
   fi
 
   # That of a mount keeps the group and the mode through which others write it. Root needs neither.
-  ((EUID == 0)) && [[ $files_owner == image && $(stat -Lc %u "$1") != 0 ]] || return 0
+  can_give_files_away && [[ $files_owner == image && $(stat -Lc %u "$1") != 0 ]] || return 0
   case $(stat -c %A .) in
   ????????w?) chown --reference="$1" . ;;
   ?????w????) chown "$(stat -Lc %u "$1")" . ;;
@@ -89,10 +95,14 @@ copy_image_files() (
 # fill PATH, after locate. It may be interrupted and repeated.
 fill() (
   notes=$(notes_directory) is_mount=${sources[$1]-}
-  install -d -m 700 "$notes" && enter "$base" "$below" || exit
-  read -r inode born < <(stat -c '%i %w' .) && note=$notes/$inode || exit
+  enter "$base" "$below" && read -r inode born < <(stat -c '%i %w' .) && note=$notes/$inode || exit
   [[ -e $note ]] || forget_deleted_directories
 
+  # A full disk must not keep a job from its files.
+  if ! { install -d -m 700 "$notes" && : >>"$note"; }; then
+    has_files
+    exit
+  fi
   exec {lock}>>"$note" && flock "$lock" && mapfile -t lines <"$note" || exit
   state=${lines[0]-}
   [[ ${lines[1]-} == "$born" ]] || state=
@@ -101,7 +111,7 @@ fill() (
   # Any of these files may be the job's own.
   if [[ $state != filling ]] && has_files; then
     write_note used && touch --date=@0 "$note"
-    exit
+    exit 0
   fi
 
   [[ $state != "empty $image $1" ]] || exit 0
