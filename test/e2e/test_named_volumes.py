@@ -90,9 +90,9 @@ class NamesTest(AgentCase):
 
     def test_a_mount_at_a_link_of_the_image_is_filled(self) -> None:
         self.start()
-        image = build_image("linked:1", "mkdir -p /real/files; echo seed >/real/files/seed; ln -s real/files /www")
-        self.aurora("job run @db", service(IDLE, docker=image, data={"size": 50, "mount": "/www"}))
-        self.assertEqual(self.shell("cat /www/seed"), ["seed"])
+        image = build_image("linked:1", "mkdir -p /real/files; echo seed >/real/files/seed; ln -s real/files /link")
+        self.aurora("job run @db", service(IDLE, docker=image, data={"size": 50, "mount": "/link"}))
+        self.assertEqual(self.shell("cat /link/seed"), ["seed"])
 
     def test_the_user_of_an_image_owns_a_whole_volume_and_others_still_write_storage(self) -> None:
         self.start()

@@ -515,6 +515,7 @@ static void test_a_job_with_data_waits_for_the_volumes_of_its_image(void **state
     /* A registry that is down refuses nothing. The job's tasks tell of it. */
     world.registry_is_down = true;
     memset(world.tag, 0, sizeof(world.tag));
+    small_run(m, SECOND);
     call("applyJob", request);
 }
 
