@@ -85,6 +85,9 @@ static void give_back(struct model *m, struct model_reservation *r, bool destroy
 
 void model_operate(struct model *m, int agent, struct str offer_id, const struct volume_operation *op)
 {
+    /* The model runs no script, so a search for files gets no answer. */
+    if (op->check.task_id.p) return;
+
     if (op->creates || op->transfer) {
         struct model_reservation *created = op->creates ? create_volume(m, agent, &op->volume) : NULL;
         if (op->transfer) model_launch_side(m, agent, op->transfer, created);
