@@ -270,7 +270,8 @@ $(OBJ)/test/sim/fixed_image.o: core/store/image.c | $(GEN_H)
 	@mkdir -p $(@D)
 	@$(SIM_CC) -iquote test/sim/lib $(WARN) -MMD -MP -c $< -o $@
 # These run whole processes, or use the platform. The others are linked with the scheduler's core alone.
-SIM_WHOLE := $(addprefix $(B)/test/sim_,log_cluster sched_cluster causes releases editions passwords meetings)
+SIM_WHOLE := $(addprefix $(B)/test/sim_,log_cluster sched_cluster causes releases release_traces editions \
+    passwords meetings)
 $(SIM_WHOLE): $(B)/test/sim_%: $(OBJ)/test/sim/%.o $(SIM_PARTS)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $< $(SIM_LINK) -o $@

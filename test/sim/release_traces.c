@@ -1,0 +1,397 @@
+/* The order of a release's steps, case by case, and how long a person waits for them.
+ *
+ * A trace has one line for each new state of a release or of one of its jobs, and for each task that starts or is
+ * stopped. "+ site/0 v2" starts instance 0 of version 2, and "- site/0 v1" stops it. An extra has the next free number.
+ * A task is ready one second after its launch, and a batch job ends then. With TRACE set, the times are printed too. */
+#include "core/jobspec/jobspec.h"
+#include "core/store/feature_records.h"
+#include "core/store/task.h"
+#include "core/thrift/job_key.h"
+#include "test/sim/lib/scenario.h"
+
+#include <ctype.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+enum { SECOND = 1000, MINUTE = 60 * SECOND, MAX_RELEASES = 8, MAX_JOBS = 8 };
+
+#define APPLICATION "'application':{'role':'web','environment':'prod','name':'store'}"
+#define JOB(name, version, fields) "- {<<: *c, job: web/prod/" name ", command: 'v" #version "'" fields "}\n"
+#define BATCH(name, version) JOB(name, version, ", service: false")
+#define DATABASE(version) JOB("db", version, ", health: {command: 'true'}, data: {size: 100}")
+#define SITE(version) JOB("site", version, ", ports: [http], health: {path: /up}, routes: [shop.example.com]")
+#define WORKERS(version, n) JOB("worker", version, ", instances: " #n)
+#define CASE(name) static void name(void **state __attribute__((unused)))
+
+static struct model *m;
+static struct {
+    char why[256];
+    struct buf trace;
+    int release_states[MAX_RELEASES], job_states[MAX_RELEASES][MAX_JOBS]; /* as last traced, plus one */
+    const char *labels[MODEL_PROCESSES];                                  /* "web/0 v2" */
+    bool is_batch[MODEL_PROCESSES];
+    const char *broken, *busy; /* the start of the labels of the tasks that crash, and that take long to stop */
+    int64_t began_ms, last_stop_ms;
+} w;
+
+/* ---------------- the world ---------------- */
+
+static void add_line(const char *subject, const char *event)
+{
+    size_t at = w.trace.len;
+    buf_addf(&w.trace, "%s %s\n", subject, event);
+    for (; at < w.trace.len; at++) w.trace.data[at] = (uint8_t)tolower(w.trace.data[at]);
+    model_trace(m, "== %s %s", subject, event);
+}
+
+static const struct api_release *stored_release(int number)
+{
+    struct str key = arena_strf(&m->arena, "web/prod/store/%d", number);
+    const struct api_feature_record *r = store_record(sched_store(m->rig.s), API_RECORD_KIND_RELEASE, key);
+    return r ? r->release->info : NULL;
+}
+
+static void on_step(void *observer, const struct api_op *ops, uint32_t n)
+{
+    (void)observer, (void)ops;
+    const struct api_release *r;
+    for (int number = 1; n && (r = stored_release(number)); number++) {
+        assert_true(number < MAX_RELEASES && r->n_jobs <= MAX_JOBS);
+        for (uint32_t i = 0; i < r->n_jobs; i++) {
+            const struct api_release_job *j = &r->jobs[i];
+            if (j->state != API_RELEASE_JOB_STATE_WAITING && w.job_states[number][i] != (int)j->state + 1)
+                add_line(arena_textf(&m->arena, "%s:", j->key->name.p),
+                         tenum_name(&api_release_job_state_enum, j->state));
+            w.job_states[number][i] = (int)j->state + 1;
+        }
+        if (w.release_states[number] != (int)r->state + 1)
+            add_line(arena_textf(&m->arena, "release %d:", number), tenum_name(&api_release_state_enum, r->state));
+        w.release_states[number] = (int)r->state + 1;
+    }
+}
+
+static bool has_label(const struct model_process *p, const char *start)
+{
+    return start && str_has_prefix(str_c(w.labels[p - m->processes]), start);
+}
+
+static void on_launch(void *observer, struct model_process *p, const struct task *t)
+{
+    (void)observer;
+    const char *version = strchr(t->config->api->executor_config->data.str.p, 'v');
+    w.labels[p - m->processes] = arena_textf(&m->arena, "%s %.2s", task_job(t)->name.p, version);
+    w.is_batch[p - m->processes] = !t->config->api->is_service;
+    p->changes_ms = m->rig.now_ms + SECOND;
+    if (has_label(p, w.broken)) p->behavior = FAILS_AT_ONCE;
+    if (has_label(p, w.busy)) p->shutdown_ms = 20 * MINUTE;
+
+    /* Leave the attempts of a crash loop out. */
+    const struct task *ancestor = t->ancestor_id.p ? store_task(sched_store(m->rig.s), t->ancestor_id) : NULL;
+    if (ancestor && ancestor->config == t->config && ancestor->status == API_SCHEDULE_STATUS_FAILED) return;
+    add_line("+", arena_textf(&m->arena, "%s/%d %.2s", task_job(t)->name.p, p->instance, version));
+}
+
+static void on_kill(void *observer, const struct model_process *p, bool is_lost)
+{
+    (void)observer, (void)is_lost;
+    if (p->killed_ms != NOT_YET) return;
+    struct str version = str_c(w.labels[p - m->processes]), name = str_cut(&version, ' ');
+    w.last_stop_ms = m->rig.now_ms;
+    add_line("-", arena_textf(&m->arena, "%.*s/%d %s", STR_ARG(name), p->instance, version.p));
+}
+
+static void pass(int64_t ms)
+{
+    for (int64_t end_ms = m->rig.now_ms + ms; m->rig.now_ms < end_ms;) {
+        model_run(m, m->tick_ms);
+        if (*w.why) fail_msg("%s", w.why);
+        EACH_PRESENT(m, p)
+        {
+            if (w.is_batch[p - m->processes] && model_serves(p) && p->behavior == WORKS) model_exit(m, p, RIG_FINISHED);
+        }
+    }
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    struct sched_config config;
+    scenario_config(&config);
+    config.has_mesos_role = true;
+    config.mesos_role = STR("aurora");
+
+    memset(&w, 0, sizeof(w));
+    m = model_new_brisk(1, &config, 4, 4, w.why);
+    m->hooks = (struct model_hooks){ .step = on_step, .launch = on_launch, .kill = on_kill };
+    assert_true(model_call(
+        m, "setQuota", "{'ownerRole':'web','quota':{'resources':[{'numCpus':99},{'ramMb':9999},{'diskMb':9999}]}}"));
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    buf_release(&w.trace);
+    model_free(m);
+    return 0;
+}
+
+/* ---------------- the user ---------------- */
+
+static void begin_trace(void)
+{
+    buf_reset(&w.trace);
+    w.began_ms = m->rig.now_ms;
+}
+
+static void send_file(const char *jobs, struct api_release_request request)
+{
+    struct arena *a = &m->arena;
+    request.file = arena_strf(a, "application: web/prod/store\ncommon: &c {cpus: 1, ram: 9, disk: 1}\njobs:\n%s", jobs);
+    struct jobspec_report report = { .arena = a };
+    const struct jobspec *specs = jobspec_read_release(&request, &report);
+    if (!specs) fail_msg("%s", report.error.text.p);
+
+    request.file = (struct str){ 0 };
+    THRIFT_SET(&request, jobs, ARENA_ARRAY(a, struct api_deploy_request, request.n_jobs));
+    for (uint32_t i = 0; specs && i < request.n_jobs; i++)
+        request.jobs[i] = (struct api_deploy_request){ .description = specs[i].job,
+                                                       .settings = specs[i].settings,
+                                                       .has_metadata = true,
+                                                       .metadata = specs[i].update_metadata,
+                                                       .n_metadata = specs[i].n_update_metadata };
+    if (!model_call_with(m, "startRelease", &(struct api_start_release_args){ &request }, jobs))
+        fail_msg("%s", rig_answer(&m->rig, m->rig.reply));
+}
+
+static void start(const char *jobs)
+{
+    begin_trace();
+    send_file(jobs, (struct api_release_request){ 0 });
+}
+
+/* Returns the seconds from the beginning of the trace to the end of the newest release. */
+static int finish(void)
+{
+    int newest = 1;
+    while (stored_release(newest + 1)) newest++;
+    while (stored_release(newest)->state < API_RELEASE_STATE_SUCCEEDED) {
+        if (m->rig.now_ms - w.began_ms > 15 * MINUTE) fail_msg("the release has not ended:\n%s", buf_cstr(&w.trace));
+        pass(m->tick_ms);
+    }
+    return (int)((m->rig.now_ms - w.began_ms) / SECOND);
+}
+
+static int release(const char *jobs)
+{
+    start(jobs);
+    return finish();
+}
+
+static void await_line(const char *line)
+{
+    while (!strstr(buf_cstr(&w.trace), line)) {
+        if (m->rig.now_ms - w.began_ms > 5 * MINUTE) fail_msg("\"%s\" is not in:\n%s", line, buf_cstr(&w.trace));
+        pass(m->tick_ms);
+    }
+}
+
+static void call(const char *method, const char *more)
+{
+    if (!model_call(m, method, "{" APPLICATION "%s}", more)) fail_msg("%s", rig_answer(&m->rig, m->rig.reply));
+}
+
+static int revert(void)
+{
+    begin_trace();
+    call("revertApplication", "");
+    return finish();
+}
+
+/* `expected` has commas in place of the ends of lines. */
+static void expect_trace(const char *expected)
+{
+    struct buf seen = { 0 };
+    for (struct str rest = str_c(buf_cstr(&w.trace)); rest.n;) {
+        struct str line = str_cut(&rest, '\n');
+        buf_addf(&seen, "%s%.*s", seen.len ? ", " : "", STR_ARG(line));
+    }
+    const char *text = buf_take(&seen, &m->arena).p;
+    if (strcmp(text, expected) != 0) fail_msg("the trace is:\n%s\n", text);
+}
+
+/* ---------------- good releases ---------------- */
+
+CASE(a_first_release)
+{
+    release(DATABASE(1) BATCH("migrate", 1) SITE(1) WORKERS(1, 1));
+    expect_trace("release 1: deploying, db: in_progress, + db/0 v1, db: done, migrate: in_progress, + migrate/0 v1, "
+                 "migrate: done, site: in_progress, + site/0 v1, site: done, worker: in_progress, + worker/0 v1, "
+                 "worker: done, release 1: succeeded");
+}
+
+CASE(the_next_release)
+{
+    release(BATCH("migrate", 1) SITE(1) WORKERS(1, 1) BATCH("smoke", 1));
+    release(BATCH("migrate", 2) SITE(2) WORKERS(2, 1) BATCH("smoke", 2));
+    expect_trace("release 2: deploying, migrate: in_progress, + migrate/0 v2, migrate: done, site: in_progress, "
+                 "+ site/1 v2, worker: in_progress, - worker/0 v1, + worker/0 v2, - site/0 v1, + site/0 v2, "
+                 "- site/1 v2, site: done, worker: done, smoke: in_progress, + smoke/0 v2, smoke: done, "
+                 "release 2: succeeded");
+}
+
+CASE(a_worker_before_the_site)
+{
+    release(WORKERS(1, 1) SITE(1));
+    release(WORKERS(2, 1) SITE(2));
+    expect_trace("release 2: deploying, worker: in_progress, - worker/0 v1, + worker/0 v2, worker: done, "
+                 "site: in_progress, + site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, "
+                 "release 2: succeeded");
+}
+
+CASE(a_new_database_version)
+{
+    release(DATABASE(1) SITE(1));
+    release(DATABASE(2) SITE(2));
+    expect_trace("release 2: deploying, db: in_progress, - db/0 v1, + db/0 v2, db: done, site: in_progress, "
+                 "+ site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, release 2: succeeded");
+}
+
+CASE(a_pruned_job_stops_last)
+{
+    release(WORKERS(1, 1) SITE(1));
+    begin_trace();
+    send_file(SITE(2), (struct api_release_request){ .has_prune = true, .prune = true });
+    finish();
+    expect_trace("release 2: deploying, site: in_progress, + site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, "
+                 "site: done, worker: in_progress, - worker/0 v1, worker: done, release 2: succeeded");
+}
+
+/* ---------------- failures ---------------- */
+
+CASE(a_migration_fails)
+{
+    release(BATCH("migrate", 1) SITE(1));
+    w.broken = "migrate v2";
+    release(BATCH("migrate", 2) SITE(2));
+    expect_trace("release 2: deploying, migrate: in_progress, + migrate/0 v2, migrate: failed, release 2: failed");
+}
+
+CASE(an_extra_crashes)
+{
+    release(SITE(1) BATCH("cleanup", 1));
+    w.broken = "site v2";
+    release(SITE(2) BATCH("cleanup", 2));
+    expect_trace("release 2: deploying, site: in_progress, + site/1 v2, site: rolled_back, release 2: failed");
+}
+
+CASE(a_smoke_test_fails)
+{
+    release(DATABASE(1) SITE(1) BATCH("smoke", 1));
+    w.broken = "smoke v2";
+    release(DATABASE(2) SITE(2) WORKERS(2, 1) BATCH("smoke", 2));
+    expect_trace("release 2: deploying, db: in_progress, - db/0 v1, + db/0 v2, db: done, site: in_progress, "
+                 "+ site/1 v2, worker: in_progress, + worker/0 v2, worker: done, - site/0 v1, + site/0 v2, "
+                 "- site/1 v2, site: done, smoke: in_progress, + smoke/0 v2, db: kept, smoke: failed, "
+                 "release 2: rolling_back, site: rolling_back, + site/1 v1, - site/0 v2, + site/0 v1, - site/1 v1, "
+                 "site: rolled_back, worker: rolling_back, - worker/0 v2, worker: rolled_back, release 2: failed");
+}
+
+CASE(a_first_release_fails)
+{
+    w.broken = "worker v1";
+    release(SITE(1) WORKERS(1, 1));
+    expect_trace("release 1: deploying, site: in_progress, + site/0 v1, site: done, worker: in_progress, "
+                 "+ worker/0 v1, site: rolling_back, release 1: rolling_back, worker: rolling_back, "
+                 "worker: rolled_back, - site/0 v1, site: rolled_back, release 1: failed");
+}
+
+CASE(an_abort)
+{
+    release(SITE(1) WORKERS(1, 1));
+    start(SITE(2) WORKERS(2, 1));
+    await_line("site: done");
+    await_line("+ worker/0 v2");
+    pass(2 * SECOND);
+    begin_trace();
+    call("abortRelease", "");
+    finish();
+    expect_trace("release 2: rolling_back, worker: rolling_back, - worker/0 v2, site: rolling_back, + site/1 v1, "
+                 "+ worker/0 v1, - site/0 v2, + site/0 v1, - site/1 v1, site: rolled_back, worker: rolled_back, "
+                 "release 2: aborted");
+}
+
+CASE(the_update_of_a_broken_service_fails)
+{
+    release(WORKERS(1, 1) SITE(1) BATCH("cleanup", 1));
+    w.broken = "worker";
+    model_exit(m, model_process(m, STR("web/prod/worker/0")), RIG_FAILED);
+    pass(10 * SECOND);
+    release(WORKERS(2, 1) SITE(2) BATCH("cleanup", 2));
+    expect_trace("release 2: deploying, worker: in_progress, + worker/0 v2, worker: kept, site: in_progress, "
+                 "+ worker/0 v1, + site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, "
+                 "cleanup: in_progress, + cleanup/0 v2, cleanup: done, release 2: failed");
+}
+
+/* ---------------- reverts ---------------- */
+
+CASE(a_revert)
+{
+    release(DATABASE(1) BATCH("migrate", 1) SITE(1));
+    release(DATABASE(2) BATCH("migrate", 2) SITE(2) WORKERS(2, 1));
+    revert();
+    expect_trace("release 3: deploying, db: in_progress, - db/0 v2, + db/0 v1, db: done, site: in_progress, "
+                 "+ site/1 v1, - site/0 v2, + site/0 v1, - site/1 v1, site: done, worker: in_progress, "
+                 "- worker/0 v2, worker: done, release 3: succeeded");
+}
+
+CASE(a_revert_ends_a_release)
+{
+    release(SITE(1));
+    start(SITE(2));
+    await_line("+ site/1 v2");
+    pass(2 * SECOND);
+    begin_trace();
+    call("revertApplication", ",'number':1");
+    finish();
+    expect_trace("site: kept, release 2: aborted, release 3: deploying, site: done, release 3: succeeded");
+}
+
+CASE(a_database_does_not_start_with_its_earlier_version)
+{
+    release(DATABASE(1) SITE(1));
+    release(DATABASE(2) SITE(2));
+    w.broken = "db v1";
+    revert();
+    expect_trace("release 3: deploying, db: in_progress, - db/0 v2, + db/0 v1, db: rolling_back, + db/0 v2, "
+                 "db: failed, site: in_progress, + site/1 v1, - site/0 v2, + site/0 v1, - site/1 v1, site: done, "
+                 "release 3: failed");
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(int argc, char **argv)
+{
+    model_trace_scheduler();
+    const struct CMUnitTest tests[] = {
+        TEST(a_first_release),
+        TEST(the_next_release),
+        TEST(a_worker_before_the_site),
+        TEST(a_new_database_version),
+        TEST(a_pruned_job_stops_last),
+        TEST(a_migration_fails),
+        TEST(an_extra_crashes),
+        TEST(a_smoke_test_fails),
+        TEST(a_first_release_fails),
+        TEST(an_abort),
+        TEST(the_update_of_a_broken_service_fails),
+        TEST(a_revert),
+        TEST(a_revert_ends_a_release),
+        TEST(a_database_does_not_start_with_its_earlier_version),
+    };
+    if (argc > 1) cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
