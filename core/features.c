@@ -28,6 +28,7 @@
 #include "core/tasks/flapping.h"
 #include "core/tasks/group_status.h"
 #include "core/tasks/kills.h"
+#include "core/tasks/passed_checks.h"
 #include "core/tasks/reconcile.h"
 #include "core/tasks/status.h"
 #include "core/tasks/time_limit.h"
@@ -54,6 +55,7 @@ const struct sched_feature *const sched_features[] = {
     &kills_feature,
     &members_feature,
     &failed_checks_feature,
+    &passed_checks_feature,
     &downloads_feature,
     &brake_feature,
     &full_disks_feature,

@@ -419,6 +419,27 @@ static void revive(struct driver *d)
     if (d->state == REG_CONNECTED) driver_send_call(d, &call);
 }
 
+/* See mesos/check_requests.h. */
+static void request_check(struct driver *d, const struct effect *e)
+{
+    if (d->state != REG_CONNECTED) return;
+    struct arena a = { 0 };
+    struct str request = arena_strf(&a, "%lld", (long long)e->check.request);
+    Mesos__ExecutorID executor = MESOS__EXECUTOR_ID__INIT;
+    executor.value = task_id_new(e->check.task_id, &a)->value;
+    Mesos__Scheduler__Call__Message m = MESOS__SCHEDULER__CALL__MESSAGE__INIT;
+    m.slave_id = agent_id_new(e->check.agent_id, &a);
+    m.executor_id = &executor;
+    m.data = (ProtobufCBinaryData){ request.n, (uint8_t *)request.p };
+    assert(m.slave_id != NULL); /* the task is running */
+
+    Mesos__Scheduler__Call call = MESOS__SCHEDULER__CALL__INIT;
+    call.type = MESOS__SCHEDULER__CALL__TYPE__MESSAGE;
+    call.message = &m;
+    driver_send_call(d, &call);
+    arena_release(&a);
+}
+
 void driver_effect(struct driver *d, const struct effect *e)
 {
     assert(!d->closing);
@@ -440,6 +461,9 @@ void driver_effect(struct driver *d, const struct effect *e)
         break;
     case EFFECT_REVIVE:
         revive(d);
+        break;
+    case EFFECT_CHECK:
+        request_check(d, e);
         break;
     default:
         assert(0);

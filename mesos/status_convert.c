@@ -1,7 +1,9 @@
 #include "mesos/status_convert.h"
 
+#include "core/base/text.h"
 #include "core/launch/transfer_task.h"
 #include "core/record/images.h"
+#include "mesos/check_requests.h"
 #include "mesos/image_labels.h"
 #include "mesos/proto.h"
 
@@ -41,18 +43,6 @@ static void read_hash(struct str text, char ret[IMAGE_ID_SIZE])
         (void)snprintf(ret, IMAGE_ID_SIZE, "sha256:%.64s", text.p);
 }
 
-/* Engines write the names of Docker Hub in several ways. */
-static struct str short_repository(struct str image)
-{
-    static const char *const prefixes[] = { "index.docker.io/", "docker.io/", "library/" };
-    struct str name = image_repository(image);
-    for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++) {
-        uint32_t n = (uint32_t)strlen(prefixes[i]);
-        if (str_has_prefix(name, prefixes[i])) name = (struct str){ name.p + n, name.n - n };
-    }
-    return name;
-}
-
 /* `digests` is the value of LABEL_DIGESTS. */
 static void read_digest(const char *image, const char *digests, char ret[IMAGE_ID_SIZE])
 {
@@ -60,7 +50,7 @@ static void read_digest(const char *image, const char *digests, char ret[IMAGE_I
         struct str word = { at, (uint32_t)strcspn(at, " ") };
         const char *sign = memchr(word.p, '@', word.n);
         at += word.n;
-        if (sign && str_eq(short_repository(word), short_repository(str_c(image))))
+        if (sign && str_eq(image_short_repository(word), image_short_repository(str_c(image))))
             read_hash((struct str){ sign + 1, (uint32_t)(at - sign - 1) }, ret);
     }
 }
@@ -106,13 +96,20 @@ static bool read_figure(char **text, double *ret)
     return *text != start && *ret >= 0 && *ret < 0x1p40;
 }
 
-static void read_last_use(const Mesos__Labels *labels, struct status_update *ret)
+static void read_last_use(char *text, struct status_update *ret)
+{
+    ret->has_last_use = read_figure(&text, &ret->last_use.peak_mb) && read_figure(&text, &ret->last_use.cpu_secs) &&
+                        read_figure(&text, &ret->last_use.secs);
+}
+
+static void read_labels(const Mesos__Labels *labels, struct status_update *ret)
 {
     for (size_t i = 0; i < labels->n_labels; i++) {
-        char *text = labels->labels[i]->value;
-        if (!text || strcmp(labels->labels[i]->key, LABEL_LAST_USE) != 0) continue;
-        ret->has_last_use = read_figure(&text, &ret->last_use.peak_mb) && read_figure(&text, &ret->last_use.cpu_secs) &&
-                            read_figure(&text, &ret->last_use.secs);
+        const Mesos__Label *label = labels->labels[i];
+        if (!label->value) continue;
+        if (strcmp(label->key, LABEL_LAST_USE) == 0) read_last_use(label->value, ret);
+        if (strcmp(label->key, LABEL_CHECK_REQUEST) == 0)
+            ret->takes_check_requests = text_parse_i64(str_c(label->value), &ret->check_request);
     }
 }
 
@@ -135,7 +132,7 @@ void status_convert(const Mesos__Internal__StatusUpdateMessage *m, struct status
         .exceeded_volume = names_volume(s->limitation),
     };
     if (s->has_data) read_image(s->data, ret, a);
-    if (s->labels) read_last_use(s->labels, ret);
+    if (s->labels) read_labels(s->labels, ret);
     if (ret->reason >= 0) ret->reason_name = proto_enum_name(&mesos__task_status__reason__descriptor, ret->reason);
     ret->has_uuid = u->has_uuid && u->uuid.len == sizeof(ret->uuid) && agent && from_agent(m);
     if (ret->has_uuid) memcpy(ret->uuid, u->uuid.data, sizeof(ret->uuid));

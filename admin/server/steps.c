@@ -351,6 +351,7 @@ void steps_open(struct app *a)
                        [EFFECT_RECONCILE] = to_driver,
                        [EFFECT_ACK] = to_driver,
                        [EFFECT_REVIVE] = to_driver,
+                       [EFFECT_CHECK] = to_driver,
                        [EFFECT_COORDINATOR] = to_coordinator,
                        [EFFECT_CERTIFICATE] = to_issuer,
                        [EFFECT_OFFSITE] = offsite_runner_carry_out,

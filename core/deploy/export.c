@@ -7,6 +7,7 @@
 #include "core/jobspec/jobspec.h"
 #include "core/record/record.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/update_watch.h"
 
 /* A file has one config and consecutive instances. For any other job, a warning says what applying it would change. */
 static struct api_job_configuration describe_active_job(struct command *c, struct task_list active, int32_t batch_size)
@@ -78,10 +79,7 @@ static void write_with_update(struct command *c, struct api_job_configuration *j
     for (uint32_t i = 0; i < v->n_metadata; i++) spec.update_metadata[spec.n_update_metadata++] = v->metadata[i];
     jobspec_write_with_update(file, &spec, format);
 
-    bool has_options = false;
-    for (uint32_t i = 0; i < spec.n_update_metadata; i++)
-        has_options |= str_has_prefix(spec.update_metadata[i].key, "aurora.");
-    if (has_options && format == JOBSPEC_LONG)
+    if (update_has_options(spec.update_metadata, spec.n_update_metadata) && format == JOBSPEC_LONG)
         command_warn(c, STR("this format has no canary, surge or progress_deadline; applying the file drops them"));
 }
 

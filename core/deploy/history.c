@@ -12,6 +12,7 @@
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_backup.h"
 #include "core/thrift/task_data.h"
+#include "core/thrift/update_watch.h"
 
 /* ---------------- what a revert keeps ---------------- */
 
@@ -250,13 +251,16 @@ void deployment_of_version(struct command *c, struct redeployment what)
                                           .even_if_blocked = what.even_if_blocked };
     if (what.stays_at_zero) THRIFT_SET(&request, stays_at_zero, true);
     if (task_is_per_agent(job.task_config)) request.description->instance_count = 1;
-    struct api_metadata deadline = { .key = STR(OPTION_PROGRESS_DEADLINE) };
-    if (version) {
-        if (version->settings) request.settings = unattended_settings(version->settings, c->a);
-        deadline.value = arena_str(c->a, metadata_value(version->metadata, version->n_metadata, deadline.key));
+    if (version && version->settings) request.settings = unattended_settings(version->settings, c->a);
+
+    const struct str own_options[] = { STR(OPTION_PROGRESS_DEADLINE), STR(OPTION_WATCH) };
+    enum { OWN_OPTIONS = sizeof(own_options) / sizeof(*own_options) };
+    THRIFT_SET(&request, metadata, ARENA_ARRAY(c->a, struct api_metadata, OWN_OPTIONS + 1));
+    for (int i = 0; version && i < OWN_OPTIONS; i++) {
+        struct str value = metadata_value(version->metadata, version->n_metadata, own_options[i]);
+        if (!value.p) continue;
+        request.metadata[request.n_metadata++] = (struct api_metadata){ own_options[i], arena_str(c->a, value) };
     }
-    THRIFT_SET(&request, metadata, ARENA_ARRAY(c->a, struct api_metadata, 2));
-    if (deadline.value.p) request.metadata[request.n_metadata++] = deadline;
     struct api_metadata surge = { STR(OPTION_SURGE), surge_to_keep(c, &job, version) };
     if (surge.value.p) request.metadata[request.n_metadata++] = surge;
     deployment_apply(c, &request, terms);

@@ -210,6 +210,9 @@ void cmd_scale_job(struct command *c)
     else
         scale_running_service(c, present, args->instances, message);
 
+    if (args->instances && c->response->response_code == API_RESPONSE_CODE_OK && !c->is_dry)
+        record_size_chosen(c->s, args->job, args->instances);
+
     /* Only an update is worth a result: the caller may want to follow it. */
     const struct api_result *result = c->response->result;
     if (result && !(result->apply_job_result && result->apply_job_result->update)) c->response->result = NULL;

@@ -17,6 +17,9 @@ bool check_pull(const struct checked_task *t)
     struct jobspec_report *r = t->report;
     if (c->pull.p && !str_eq(c->pull, STR("missing")) && !str_eq(c->pull, STR("always")))
         return report_error(r, NULL, "\"pull\" must be \"missing\" or \"always\" (got %s)", report_quote(r, c->pull));
+    struct str of_releases = task_option(t->plan->task, OPTION_PULL);
+    if (of_releases.p && !image_is_for_docker(t->plan->task))
+        return report_error(r, NULL, "\"pull\": %s requires \"docker\"", report_quote(r, of_releases));
     if (c->pull.p && !has_any_image(t->plan)) return report_error(r, NULL, "\"pull\" requires \"docker\" or \"image\"");
     if (!c->registry) return true;
 

@@ -33,6 +33,7 @@ static struct api_task_config visible_part(const struct api_task_config *task, s
     copy.n_metadata = 0;
     for (uint32_t i = 0; i < task->n_metadata; i++) {
         if (metadata_is_route_detail(&task->metadata[i]) || metadata_is_directory_policy(&task->metadata[i])) continue;
+        if (metadata_is_pull(&task->metadata[i])) continue;
         const struct field *f = field_of_metadata(task->metadata[i].key);
         if (!f || !f->in_place) copy.metadata[copy.n_metadata++] = task->metadata[i];
     }

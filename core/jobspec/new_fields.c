@@ -4,6 +4,7 @@
 const char *jobspec_field_beyond_previous(const struct api_task_config *task, struct arena *a)
 {
     if (task_option(task, OPTION_DATA_SCRATCH).p) return "data.scratch";
+    if (task_option(task, OPTION_PULL).p) return arena_textf(a, "pull: %.*s", STR_ARG(task_option(task, OPTION_PULL)));
 
     const struct api_backup_policy *backup = task_backup_policy(task, a);
     if (backup && backup->has_exclude) return "data.backup.exclude";

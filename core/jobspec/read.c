@@ -5,6 +5,7 @@
 #include "core/jobspec/field.h"
 #include "core/json/yaml.h"
 #include "core/thrift/command_task.h"
+#include "core/thrift/update_watch.h"
 
 /* ---- defaults ---- */
 
@@ -13,6 +14,7 @@ struct api_job_update_settings *jobspec_default_settings(struct arena *a)
     struct jobspec_report report = { .arena = a };
     struct draft d = { .settings = ARENA_NEW(a, struct api_job_update_settings), .arena = a, .report = &report };
     d.settings->has_update_only_these_instances = true;
+    THRIFT_SET(d.settings, min_wait_in_instance_running_ms, AURORA_WATCH_MS);
     fields_read(&d, field_named("update"), NULL);
     return d.settings;
 }

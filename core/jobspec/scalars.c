@@ -1,6 +1,7 @@
 /* The scalar types of job fields. A number or a boolean may be in quotes, as templates and --bind produce it. */
 #include "core/base/quantity.h"
 #include "core/jobspec/field.h"
+#include "core/thrift/update_watch.h"
 
 #include <ctype.h>
 #include <math.h>
@@ -210,6 +211,17 @@ const struct field_type field_type_cpus = { "a number of CPUs such as 0.5 or \"5
                                             .format = format_number, .is_numeric = true };
 const struct field_type field_type_size = { "a size such as \"512 MB\" or \"4 GB\"", .unit = " MB", .parse = parse_size,
                                             .format = format_size, .is_numeric = true };
-const struct field_type field_type_duration = { "a duration such as \"45s\" or \"5m\"", .unit = " seconds",
-                                                .parse = parse_duration, .format = format_duration,
-                                                .is_numeric = true };
+#define DURATION                                                                                                       \
+    "a duration such as \"45s\" or \"5m\"", .unit = " seconds", .parse = parse_duration, .format = format_duration,    \
+                                            .is_numeric = true
+const struct field_type field_type_duration = { DURATION };
+
+/* Its default depends on other fields, and a stated watch also applies to a start. */
+static void write_watch(const struct draft *d, const struct field *f, struct buf *out)
+{
+    struct scalar value;
+    if (watch_is_stated(d->settings, d->update.metadata, d->update.n_metadata) && field_load(d, f, &value))
+        format_duration(f, value, out);
+}
+
+const struct field_type field_type_watch = { DURATION, .to_json = write_watch };

@@ -1,6 +1,7 @@
 /* The short format beyond its table: rules that involve several fields, and the data of CommandExecutor. */
 #include "core/jobspec/field.h"
 #include "core/launch/task_group.h"
+#include "core/thrift/update_watch.h"
 
 /* ---- groups ---- */
 
@@ -187,6 +188,27 @@ static void avoid_second_writer(struct draft *d, const struct node *object)
     }
 }
 
+/* A check tells when a task is ready, so the watch need not cover its start. An error rate needs time for requests. */
+static void choose_watch(struct draft *d, const struct node *object)
+{
+    int32_t *ms = &d->settings->min_wait_in_instance_running_ms;
+    struct str rate = metadata_value(d->update.metadata, d->update.n_metadata, STR(OPTION_MAX_ERROR_RATE));
+    bool is_stated = given_field(given_field(object, "update"), "watch");
+    if (!is_stated && d->task->is_service && d->command->health_check && !rate.p) *ms = CHECKED_WATCH_MS;
+
+    if (is_stated == watch_is_stated(d->settings, NULL, 0)) return;
+    *DRAFT_APPEND(d, &d->update, metadata) =
+        (struct api_metadata){ STR(OPTION_WATCH), is_stated ? STR(WATCH_STATED) : STR(WATCH_DEFAULT) };
+}
+
+/* The values of `pull` that concern only releases are an option, which no task sees. */
+static void store_pull(struct draft *d)
+{
+    if (!metadata_is_pull(&(struct api_metadata){ STR(OPTION_PULL), d->command->pull })) return;
+    draft_add_metadata(d, STR(OPTION_PULL), d->command->pull);
+    d->command->pull = (struct str){ 0 };
+}
+
 static bool has_backup_field(const struct api_task_config *task)
 {
     for (uint32_t i = 0; i < task->n_metadata; i++)
@@ -239,6 +261,8 @@ void short_format_read(struct draft *d, const struct node *object)
 
     complete_lifecycle(d, object);
     avoid_second_writer(d, object);
+    choose_watch(d, object);
+    store_pull(d);
     if (d->task->executor_config) return;
 
     /* An image of the Docker containerizer needs no executor by itself, and earlier releases store it without one. */
@@ -266,6 +290,9 @@ void short_format_write(struct buf *out, const struct api_job_configuration *job
         group_add_overhead(&task, &command, -1, a);
         task.executor_config = NULL;
     }
+
+    for (uint32_t i = 0; i < task.n_metadata && !command.pull.p; i++)
+        if (metadata_is_pull(&task.metadata[i])) command.pull = task.metadata[i].value;
 
     fields_write(&(struct draft){ .job = &shown, .task = &task, .command = &command, .arena = a }, NULL, out);
 }

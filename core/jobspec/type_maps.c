@@ -88,7 +88,7 @@ static void read_metadata(struct draft *d, const struct field *f, const struct n
 bool metadata_is_part_of_field(const struct api_metadata *m)
 {
     return metadata_is_preference(m) || metadata_is_secret(m) || metadata_is_per_agent(m) ||
-           metadata_is_route_detail(m) || metadata_is_directory_policy(m);
+           metadata_is_route_detail(m) || metadata_is_directory_policy(m) || metadata_is_pull(m);
 }
 
 /* Leaves out the entries that other fields write. */

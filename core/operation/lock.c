@@ -1,7 +1,10 @@
 #include "core/operation/lock.h"
 
 #include "core/base/hash.h"
+#include "core/operation/migrations.h"
 #include "core/operation/operation.h"
+#include "core/record/facts.h"
+#include "core/sched/plan.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -37,9 +40,14 @@ uint64_t lock_application(const struct api_job_key *application)
     return hash_bytes(application->name.p, application->name.n, 0) | 1;
 }
 
+static bool runs_beside(const struct lock_claim *revert, const struct lock_claim *transfer)
+{
+    return revert->rank == LOCK_RECOVERY && revert->scope == LOCK_JOBS && transfer->is_transfer;
+}
+
 static bool conflict(const struct lock_claim *a, const struct lock_claim *b)
 {
-    if (a == b) return false;
+    if (a == b || runs_beside(a, b) || runs_beside(b, a)) return false;
     if (a->scope == LOCK_DEPLOYMENT || b->scope == LOCK_DEPLOYMENT)
         return a->scope == LOCK_DUMP || b->scope == LOCK_DUMP;
     return a->scope != LOCK_JOBS || b->scope != LOCK_JOBS || (a->application && a->application == b->application);
@@ -158,6 +166,36 @@ struct str lock_forecast(struct sched *s, struct lock_claim newcomer)
     const struct lock_claim *obstacle = lock_obstacle(s, &newcomer);
     if (!obstacle || obstacle->rank == LOCK_BACKGROUND || obstacle->scope == LOCK_DEPLOYMENT) return (struct str){ 0 };
     return lock_explain(s, obstacle);
+}
+
+/* 0: the claim is about no application. */
+static uint64_t application_of(struct sched *s, const struct lock_claim *c)
+{
+    if (c->application) return c->application;
+    const struct api_application_member *member = job_membership(s, job_key_text(c->key, &s->step.scratch));
+    return member ? lock_application(member->application) : 0;
+}
+
+bool lock_is_of_other_application(struct sched *s, const struct lock_claim *a, const struct lock_claim *b)
+{
+    uint64_t of_a = application_of(s, a), of_b = application_of(s, b);
+    return of_a && of_b && of_a != of_b;
+}
+
+void lock_plan_harms(struct sched *s, struct call_plan *plan, const struct lock_claim *c)
+{
+    assert(c->state == LOCK_ABSENT);
+    for (const struct lock_claim *other = lock_claims(s, c->key); other; other = other->next) {
+        if (other->state != LOCK_HELD || !conflict(c, other) || !ends(c, other)) continue;
+
+        /* Background work is repeated, and an instance that a drain has stopped returns by itself. */
+        if (other->rank == LOCK_BACKGROUND || (!other->application && !other->is_transfer)) continue;
+        if (!lock_is_of_other_application(s, c, other)) continue;
+
+        plan_add(plan, API_PLAN_STEP_KIND_HARM, "This ends %s.", lock_describe(s, other).p);
+        for (const struct operation *op = s->operations->active; op; op = op->next)
+            if (&op->claim == other && op->migration) migration_plan_kill(s, plan, op->migration);
+    }
 }
 
 /* ---------------- the claims of jobs ---------------- */

@@ -4,7 +4,8 @@
  * Two that conflict never hold the lock together. Of those:
  *
  *   - background work gives way to everything;
- *   - a recovery ends any other kind of work, and begins when that has ended;
+ *   - a recovery ends any other kind of work, and begins when that has ended. But a revert that changes no job with
+ *     data runs beside transfers;
  *   - all else waits in order.
  *
  *     ABSENT ──lock_queue()──► QUEUED ──lock_take()──► HELD ──lock_drop()──► ABSENT
@@ -44,7 +45,8 @@ struct lock_claim {
     uint64_t application;          /* lock_application() of the one that it releases or restarts; 0: none */
     const char *noun;              /* "release 3" or "the move"; a message adds "of" and the key */
     const char *remedy;            /* the arguments with which `aurora` ends the work; NULL: it ends by itself soon */
-    int64_t since_ms;              /* its place in the queue, on the wall clock */
+    bool is_transfer;
+    int64_t since_ms; /* its place in the queue, on the wall clock */
 
     /* Set by the lock. */
     enum lock_state state;
@@ -70,6 +72,12 @@ const struct lock_claim *lock_take(struct sched *s, struct lock_claim *c);
 void lock_drop(struct sched *s, struct lock_claim *c);
 /* The first claim in the key's environment; NULL: none. */
 const struct lock_claim *lock_claims(struct sched *s, const struct api_job_key *key);
+
+/* Whether both claims are about applications, and not the same one. That of a job is about the job's application. */
+bool lock_is_of_other_application(struct sched *s, const struct lock_claim *a, const struct lock_claim *b);
+/* Adds a harm for each work of another application that this absent claim would end. */
+struct call_plan;
+void lock_plan_harms(struct sched *s, struct call_plan *plan, const struct lock_claim *c);
 
 /* These strings are in the step's scratch memory. */
 /* "release 3 of shop/prod/store". */

@@ -65,3 +65,13 @@ bool migration_awaits_itself(struct command *c, const struct api_job_key *key)
     }
     return false;
 }
+
+void migration_plan_kill(const struct sched *s, struct call_plan *plan, const struct api_job_key *key)
+{
+    /* A run that is still waiting for an agent has done no work. */
+    const struct job *j = store_job(s->store, key);
+    if (!j || j->n_tasks - j->n_terminal == j->n_in[API_SCHEDULE_STATUS_PENDING]) return;
+
+    plan_add(plan, API_PLAN_STEP_KIND_HARM, "The running batch job %.*s is killed, and may leave its work half done.",
+             STR_ARG(j->text));
+}

@@ -3,7 +3,7 @@
 #ifndef AURORA_CORE_OPERATION_MIGRATIONS_H
 #define AURORA_CORE_OPERATION_MIGRATIONS_H
 
-#include "core/sched/command.h"
+#include "core/sched/plan.h"
 
 bool task_is_migration(const struct sched *s, const struct task *t);
 /* Whether the task is a running migration, or has data in the environment of one. Preemption has no timeout of its
@@ -14,5 +14,7 @@ bool migrations_exist(const struct sched *s);
 /* For a call that would wait for a release in the key's environment. If that release is waiting for the caller, which
  * is its batch job, this returns true, with an error in the response. */
 bool migration_awaits_itself(struct command *c, const struct api_job_key *key);
+/* Adds the harm of killing the batch job of a release. */
+void migration_plan_kill(const struct sched *s, struct call_plan *plan, const struct api_job_key *key);
 
 #endif

@@ -54,6 +54,7 @@ void record_on_instances_created(struct sched *s, const struct config *config, u
         else
             record_set_count(r, (are_added ? r->instances : 0) + (int32_t)n);
         if (!are_added || version) version_adopt(r, version, s->wall_ms);
+        if (are_added && is_service) THRIFT_SET(r, chosen_instances, r->instances);
     }
 
     if (!is_service && (!are_added || !run_in_progress(r))) {
@@ -118,6 +119,7 @@ void record_killed(struct sched *s, const struct api_job_key *key, bool killed_a
         struct job_versions all = store_job_versions(s->store, key);
         if (all.n > 1) r->release = version_of_tasks(s, j, &all);
         record_set_instances(r, job_instances(s, j, &s->step.scratch));
+        THRIFT_SET(r, chosen_instances, r->instances);
     } else {
         record_set_goal(r, r->kind, API_JOB_GOAL_ENDED, s->wall_ms);
     }
@@ -216,6 +218,14 @@ void record_update_is_released(struct sched *s, const struct api_job_key *key, e
 {
     struct api_job_record *r = record_load(s, key, &s->step.scratch);
     THRIFT_SET(r, release_watch, watch);
+    record_store(s, r);
+}
+
+void record_size_chosen(struct sched *s, const struct api_job_key *key, int32_t instances)
+{
+    struct api_job_record *r = record_load(s, key, &s->step.scratch);
+    if (!r->has_goal || r->chosen_instances == instances) return;
+    THRIFT_SET(r, chosen_instances, instances);
     record_store(s, r);
 }
 

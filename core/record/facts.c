@@ -39,10 +39,10 @@ bool job_has_data(struct sched *s, const struct api_job_key *key)
     return task_data_mb(job_config(s, key)) > 0;
 }
 
-bool job_has_ports(struct sched *s, const struct api_job_key *key)
+bool job_has_released_update(const struct sched *s, const struct api_job_key *key)
 {
-    const struct api_task_config *task = job_config(s, key);
-    return task && task_has_ports(task);
+    const struct job *j = store_job(s->store, key);
+    return j && j->active_update && j->record && j->record->release_watch != API_RELEASE_WATCH_NO_RELEASE;
 }
 
 bool job_is_database(struct sched *s, const struct api_job_key *key)

@@ -13,10 +13,12 @@ bool job_runs_batch(struct sched *s, const struct api_job_key *key);
 /* Whether a cron job has a run in progress with another config than that of its schedule. */
 bool job_runs_other_version(const struct sched *s, const struct api_job_key *key);
 
+/* Whether its active update is one that a release has started. */
+bool job_has_released_update(const struct sched *s, const struct api_job_key *key);
+
 /* That of its present version, valid during the step; NULL: it has none. */
 const struct api_task_config *job_config(struct sched *s, const struct api_job_key *key);
 bool job_has_data(struct sched *s, const struct api_job_key *key);
-bool job_has_ports(struct sched *s, const struct api_job_key *key);
 bool job_is_database(struct sched *s, const struct api_job_key *key);
 /* Whether it is a service with data, or was one when it was stopped. */
 bool job_is_data_service(struct sched *s, const struct api_job_key *key);

@@ -30,6 +30,17 @@ struct str image_repository(struct str name)
     return name;
 }
 
+struct str image_short_repository(struct str image)
+{
+    static const char *const prefixes[] = { "index.docker.io/", "docker.io/", "library/" };
+    struct str name = image_repository(image);
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++) {
+        uint32_t n = (uint32_t)strlen(prefixes[i]);
+        if (str_has_prefix(name, prefixes[i])) name = (struct str){ name.p + n, name.n - n };
+    }
+    return name;
+}
+
 struct str image_of_process(const struct api_task_config *task, uint32_t process, struct arena *a)
 {
     struct str name = image_name(task);

@@ -16,6 +16,8 @@
 struct str image_name(const struct api_task_config *task);
 /* The name without its tag and its digest. */
 struct str image_repository(struct str name);
+/* The same without the prefixes with which engines write the names of Docker Hub. */
+struct str image_short_repository(struct str image);
 /* The image of one process, with its tag; unset: it has none. */
 struct str image_of_process(const struct api_task_config *task, uint32_t process, struct arena *a);
 /* Whether the name is an id or has a digest, so that it needs no resolving. */

@@ -99,6 +99,9 @@ void record_update_began(struct sched *s, const struct api_job_key *key, int32_t
 void record_update_keeps_size(struct sched *s, const struct api_job_key *key);
 /* That update is a part of a release. */
 void record_update_is_released(struct sched *s, const struct api_job_key *key, enum api_release_watch watch);
+/* Stores the size that a user has chosen for the job without a file. Does nothing for an unknown job. */
+enum { SIZE_NOT_CHOSEN = -1 };
+void record_size_chosen(struct sched *s, const struct api_job_key *key, int32_t instances);
 void record_update_changed(struct sched *s, const struct api_job_update_details *d);
 
 /* ---------------- versions: versions.c ---------------- */
@@ -139,6 +142,8 @@ static inline const struct api_job_restart *restart_running(const struct job *j)
 }
 /* For how long an instance must stay available. `v` may be NULL. */
 int32_t version_watch_ms(const struct api_stored_job_version *v);
+/* watch_of_start_ms() of the version, which may be NULL. */
+int32_t version_start_watch_ms(const struct api_stored_job_version *v);
 bool version_was_available(const struct api_job_record *r, int32_t number);
 /* Whether a release has made the version, and has not succeeded. */
 bool version_release_has_failed(const struct api_job_record *r, int32_t number);

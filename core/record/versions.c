@@ -7,16 +7,16 @@
 #include "core/thrift/field_limits.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
+#include "core/thrift/update_watch.h"
 #include "core/tokens/tokens.h"
 #include "core/usage/rows.h"
 
 #include <assert.h>
 
 enum {
-    DEFAULT_WATCH_MS = 45 * 1000, /* as in a job file, for a job that was created without update settings */
-    MIN_WATCH_MS = 1000,          /* a watch of 0 must not prove a command that exits immediately */
-    SAMPLED_INSTANCES = 100,      /* of a larger job, those that changed last decide whether its version is available */
-    MAX_CONFIGS = 8,              /* of one job that are compared with its versions */
+    MIN_WATCH_MS = 1000,     /* a watch of 0 must not prove a command that exits immediately */
+    SAMPLED_INSTANCES = 100, /* of a larger job, those that changed last decide whether its version is available */
+    MAX_CONFIGS = 8,         /* of one job that are compared with its versions */
 };
 
 /* ---------------- comparing ---------------- */
@@ -113,7 +113,12 @@ void version_leave_failed(const struct sched *s, struct api_job_record *r)
 
 int32_t version_watch_ms(const struct api_stored_job_version *v)
 {
-    return v && v->settings ? v->settings->min_wait_in_instance_running_ms : DEFAULT_WATCH_MS;
+    return v && v->settings ? v->settings->min_wait_in_instance_running_ms : AURORA_WATCH_MS;
+}
+
+int32_t version_start_watch_ms(const struct api_stored_job_version *v)
+{
+    return v ? watch_of_start_ms(v->settings, v->metadata, v->n_metadata) : STARTUP_WATCH_MS;
 }
 
 int64_t version_proof_ms(const struct api_stored_job_version *v)

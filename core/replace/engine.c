@@ -575,9 +575,25 @@ static void release(struct sched *s)
     s->gate = NULL;
 }
 
+/* The pass may end the watch of its instance, or that of an extra. */
+static void on_passed_check(struct sched *s, struct str task_id)
+{
+    const struct task *t = store_task(s->store, task_id);
+    const struct gated_job *g = t ? gated_job_find(s, store_job_of(t)->text) : NULL;
+    if (!g) return;
+
+    wake_line(s, g);
+    for (enum replacement_party party = 0; party < PARTIES; party++) {
+        struct replacement *r = replacement_find(g, t->instance_id, party);
+        if (r && r->stage == STAGE_WATCHED) replacement_wake(s, r);
+    }
+}
+
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     if (ev->type == EV_COORDINATOR) coordinator_answered(s, ev);
+    for (uint32_t i = 0; ev->type == EV_STATUS && i < s->step.update->statuses_taken; i++)
+        if (ev->status.v[i].check_request) on_passed_check(s, ev->status.v[i].task_id);
 }
 
 const struct sched_feature replace_feature = {

@@ -80,8 +80,7 @@ struct config *gate_holdup_successor(const struct replacement *r);
 
 /* Returns STAGE_STARTING, STAGE_WATCHED, STAGE_PASSED or STAGE_FAILED. *stable_ms caches when the task will have
  * passed, on the monotonic clock. The caller sets it to 0 at first, and after each change of the task. */
-enum replacement_stage watch_judge(const struct sched *s, const struct watch *w, const struct task *t,
-                                   int64_t *stable_ms);
+enum replacement_stage watch_judge(struct sched *s, const struct watch *w, const struct task *t, int64_t *stable_ms);
 /* How often the instance has failed with the config of its present task. Stops counting above w->max_failures. */
 int64_t watch_failures(const struct sched *s, const struct watch *w, const struct task *t);
 /* Why the task has failed its watch, as a sentence without its period, in the step's scratch memory. */

@@ -29,6 +29,7 @@ struct surge_terms {
     int32_t n;             /* how many extras the job gets; 0: it needs none */
     struct config *config; /* the config of the extras that are started */
     int64_t watch_ms;      /* for how long an extra must have been available */
+    bool ends_with_check;  /* as in struct watch */
     /* If not 0, only an extra with `config` lets the task stop, and this is the limit for extras of all configs. Extras
      * with other configs still stand in for instances that are down. */
     int32_t limit_with_others;
@@ -44,6 +45,7 @@ struct watch {
     bool needs_contact; /* Mesos must have been connected for that long too, since a failure may have gone unreported */
     int64_t since_ms;   /* on the wall clock; earlier failures do not count */
     int64_t max_failures;
+    bool ends_with_check;     /* task_has_lasted() decides, and not the time alone */
     bool counts_each_failure; /* as in Aurora; false: a single failure that may be the agent's fault is ignored */
     bool judges_requests;     /* update.max_error_rate applies */
     bool needs_edge;          /* with routes, an edge must reach it, unless none is current */

@@ -9,6 +9,7 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/failed_checks.h"
 #include "core/tasks/health.h"
+#include "core/tasks/passed_checks.h"
 #include "core/tasks/pulling.h"
 #include "core/tasks/unconfirmed.h"
 #include "core/volumes/copies.h"
@@ -17,7 +18,7 @@
 
 enum {
     STEADY_MS = 30 * 1000, /* the least watch after a crash */
-    QUIET_MS = 5000,       /* stands for a check in a service without one, and for reports that are on their way */
+    QUIET_MS = 5000,       /* stands for a check in a service without one */
     EXAMINED_TASKS = 16,   /* of one job; those that changed last */
     INSTANCE_LOOKS = 5,    /* the cost of an instance, for step.sla_looks */
 };
@@ -34,8 +35,25 @@ enum finding {
 
 struct instance_finding {
     enum finding finding;
-    const char *why; /* completes "Instance N ..." */
+    const char *why;        /* completes "Instance N ..." */
+    struct wait_state wait; /* what it waits for, or has waited for in vain */
 };
+
+static struct instance_finding failure(const char *why)
+{
+    return (struct instance_finding){ .finding = FOUND_FAILED, .why = why };
+}
+
+static struct instance_finding undecided(enum wait_kind kind, const char *why)
+{
+    return (struct instance_finding){ .finding = FOUND_UNDECIDED, .why = why, .wait = { .kind = kind } };
+}
+
+static struct instance_finding without_agent(enum finding finding, enum wait_kind kind, const char *why)
+{
+    assert(finding == FOUND_ABSENT || finding == FOUND_OVERDUE);
+    return (struct instance_finding){ .finding = finding, .why = why, .wait = { .kind = kind } };
+}
 
 /* ---------------- down ---------------- */
 
@@ -53,29 +71,58 @@ static const struct task *crash_before(const struct sched *s, const struct task 
     return ancestor && ancestor->config == t->config && task_has_failed(ancestor) ? ancestor : NULL;
 }
 
-bool job_was_down_lately(struct sched *s, const struct api_job_key *key)
+static const struct api_stored_job_version *present_version(const struct sched *s, const struct job *j)
+{
+    return j && j->record ? store_job_version(s->store, &j->key, j->record->release) : NULL;
+}
+
+static int64_t watch_after_crash_ms(int64_t watch_ms)
+{
+    return max_i64(watch_ms, STEADY_MS);
+}
+
+bool job_is_broken(struct sched *s, const struct api_job_key *key)
 {
     const struct job *j = store_job(s->store, key);
     if (!j || !j->record || j->record->kind != API_JOB_KIND_SERVICE || j->n_tasks == j->n_terminal) return false;
     if (job_is_down(j, j->record)) return true;
 
-    uint32_t n_returned = 0;
+    /* A crash after a whole watch begins a new series. */
+    int64_t watch_ms = watch_after_crash_ms(version_watch_ms(present_version(s, j)));
+    uint32_t n_looping = 0;
     const struct task *t = NULL;
-    for (int i = 0; i < EXAMINED_TASKS && (t = store_job_previous(j, t)); i++)
-        n_returned += task_runs_healthy(t) && task_age_ms(s, t) < STEADY_MS && crash_before(s, t);
-    return n_returned && n_returned == job_running_healthy(j);
+    for (int i = 0; i < EXAMINED_TASKS && (t = store_job_previous(j, t)); i++) {
+        const struct task *crash = task_runs_healthy(t) && task_age_ms(s, t) < watch_ms ? crash_before(s, t) : NULL;
+        n_looping += crash && task_uptime_ms(s, crash) < watch_ms && crash_before(s, crash);
+    }
+    return n_looping && n_looping == job_running_healthy(j);
+}
+
+bool job_has_recovered(struct sched *s, const struct api_job_key *key, int64_t created_before_ms)
+{
+    const struct job *j = store_job(s->store, key);
+    int64_t watch_ms = watch_after_crash_ms(version_watch_ms(present_version(s, j)));
+    const struct task *t = NULL;
+    for (int i = 0; j && i < EXAMINED_TASKS && (t = store_job_previous(j, t)); i++) {
+        if (!task_runs_healthy(t) || t->events[0].timestamp_ms >= created_before_ms) continue;
+        if (!crash_before(s, t) || task_uptime_ms(s, t) >= watch_ms) return true;
+    }
+    return false;
 }
 
 int64_t job_deadline_ms(const struct sched *s, const struct api_job_key *key)
 {
-    const struct job *j = store_job(s->store, key);
-    const struct api_stored_job_version *v =
-        j && j->record ? store_job_version(s->store, key, j->record->release) : NULL;
+    const struct api_stored_job_version *v = present_version(s, store_job(s->store, key));
     int64_t ms = v ? option_positive(metadata_value(v->metadata, v->n_metadata, STR(OPTION_PROGRESS_DEADLINE))) : 0;
     return ms ? ms : DEFAULT_DEADLINE_MS;
 }
 
 /* ---------------- one instance ---------------- */
+
+int64_t start_well_ms(const struct config *config, const struct api_stored_job_version *version, int64_t watch_ms)
+{
+    return config_has_check(config) ? 0 : min_i64(watch_ms, version_start_watch_ms(version));
+}
 
 static int64_t launched_ms(const struct task *t)
 {
@@ -116,66 +163,84 @@ static struct instance_finding judge_unavailable(struct sched *s, const struct s
 {
     const char *why = task_why_unavailable(s, t);
     int64_t unhealthy_ms = task_unhealthy_ms(s, t);
-    if (unhealthy_ms >= 0 && counted_ms(s, q, unhealthy_ms) > config_sustained_failure_ms(t->config))
-        return (struct instance_finding){ FOUND_FAILED, "keeps failing its health check" };
-    if (unhealthy_ms >= 0) return (struct instance_finding){ FOUND_UNDECIDED, why };
+    int64_t failing_ms = q->is_start ? unhealthy_ms : counted_ms(s, q, unhealthy_ms);
+    if (failing_ms > config_sustained_failure_ms(t->config)) return failure("keeps failing its health check");
+    if (unhealthy_ms >= 0) return undecided(WAIT_FOR_START, why);
 
     /* An instance that starts, or has crashed, may yet show that the service is broken. */
     if (status_in(t->status, ST(ASSIGNED) | ST(STARTING) | ST(THROTTLED)) || crash_before(s, t))
-        return (struct instance_finding){ is_overdue(s, q, t) ? FOUND_FAILED : FOUND_UNDECIDED, why };
+        return is_overdue(s, q, t) ? failure(why) : undecided(WAIT_FOR_START, why);
+
+    /* The caller of a start has the deadline for its instances. */
+    enum wait_kind kind = status_in(t->status, TASKS_STOPPING) ? WAIT_FOR_EXIT : WAIT_FOR_START;
+    if (q->is_start) return undecided(kind, why);
 
     /* No wait brings lost data back. */
     if (t->status == API_SCHEDULE_STATUS_PENDING && instance_awaits_import(s, t->config, t->instance_id))
-        return (struct instance_finding){ FOUND_OVERDUE, "waits for data that is lost (see 'aurora volume list')" };
-    if (is_overdue(s, q, t)) return (struct instance_finding){ FOUND_OVERDUE, why };
-    return (struct instance_finding){ is_about_to_start(s, t) ? FOUND_UNDECIDED : FOUND_ABSENT, why };
+        return without_agent(FOUND_OVERDUE, WAIT_FOR_HELP, "waits for data that is lost (see 'aurora volume list')");
+    if (is_overdue(s, q, t)) return without_agent(FOUND_OVERDUE, WAIT_FOR_HELP, why);
+    return is_about_to_start(s, t) ? undecided(kind, why) : without_agent(FOUND_ABSENT, kind, why);
 }
 
 /* For a task that has lasted its watch, and `spare_ms` more. */
 static struct instance_finding judge_reach(struct sched *s, const struct service_question *q, const struct task *t,
                                            int64_t spare_ms)
 {
-    struct arena *a = &s->step.scratch;
     struct task_reach r = features_reach(s, t);
-    if (r.reach == REACH_EVERY_EDGE) return (struct instance_finding){ FOUND_PASSED, NULL };
+    if (r.reach == REACH_EVERY_EDGE) return (struct instance_finding){ .finding = FOUND_PASSED };
 
+    const char *why = "gets no requests, because no edge is in contact";
+    if (r.edge.p || r.has_failed)
+        why = arena_textf(&s->step.scratch, "%s edge %.*s", r.has_failed ? "cannot be reached by" : "is not known to",
+                          STR_ARG(r.edge));
     bool is_late = min_i64(q->waited_ms, spare_ms) > (r.has_failed ? REACH_PATIENCE_MS : q->deadline_ms);
-    enum finding finding = is_late ? FOUND_FAILED : FOUND_UNDECIDED;
-    if (r.has_failed)
-        return (struct instance_finding){ finding, arena_textf(a, "cannot be reached by edge %.*s", STR_ARG(r.edge)) };
-    if (r.edge.p)
-        return (struct instance_finding){ finding, arena_textf(a, "is not known to edge %.*s", STR_ARG(r.edge)) };
-    return (struct instance_finding){ finding, "gets no requests, because no edge is in contact" };
+    struct instance_finding found = undecided(WAIT_FOR_EDGE, why);
+    if (is_late) found.finding = FOUND_FAILED;
+    return found;
 }
 
-static struct instance_finding judge_instance(struct sched *s, const struct service_question *q, const struct task *t)
+/* Whether the available task has shown that it works since the last change that could affect it. */
+static bool has_outlasted_change(struct sched *s, const struct service_question *q, const struct task *t)
 {
-    /* A single crash may be bad luck, or be due to something that has since been repaired. */
+    /* If the clock of an earlier leader was ahead, the time of the change is unknown. */
+    int64_t unchanged_ms = s->wall_ms - q->changed_ms;
+    if (!q->changed_ms || unchanged_ms < 0) return true;
+
+    if (!config_check_round_ms(t->config)) return unchanged_ms >= QUIET_MS;
+    return task_passed_check_within(s, t, unchanged_ms);
+}
+
+/* `watch_ms` is that of this task, unless it follows a crash. */
+static struct instance_finding judge_instance(struct sched *s, const struct service_question *q, const struct task *t,
+                                              int64_t watch_ms)
+{
+    /* A start ends with its first failure, since the next crash could be minutes away. Otherwise a single crash may be
+     * bad luck, or be due to something that has since been repaired. */
     const struct task *crash = crash_before(s, t);
-    if (crash && crash_before(s, crash) && launched_ms(crash) >= q->since_ms)
-        return (struct instance_finding){ FOUND_FAILED, "keeps crashing" };
+    bool is_recent = crash && launched_ms(crash) >= q->since_ms;
+    if (is_recent && crash_before(s, crash)) return failure("keeps crashing");
+    if (crash && q->is_start && (is_recent || !task_is_available(s, t))) return failure("has crashed");
     if (!task_is_available(s, t)) return judge_unavailable(s, q, t);
 
-    if (task_is_unconfirmed(s, t))
-        return (struct instance_finding){ FOUND_UNDECIDED, "has not been confirmed by Mesos" };
+    if (task_is_unconfirmed(s, t)) return undecided(WAIT_FOR_TURN, "has not been confirmed by Mesos");
     if (failed_check_is_tolerated(s, t)) {
-        bool is_late = q->waited_ms > *q->watch_ms + q->deadline_ms;
-        return (struct instance_finding){ is_late ? FOUND_FAILED : FOUND_UNDECIDED,
-                                          "has failed its last health check" };
+        const char *why = "has failed its last health check";
+        return q->waited_ms > *q->watch_ms + q->deadline_ms ? failure(why) : undecided(WAIT_FOR_START, why);
     }
 
-    int64_t watch_ms = crash && *q->watch_ms < STEADY_MS ? STEADY_MS : *q->watch_ms;
-    int64_t check_ms = q->ends_with_watch ? 0 : config_check_round_ms(t->config);
+    if (crash) watch_ms = watch_after_crash_ms(*q->watch_ms);
     int64_t spare_ms = task_age_ms(s, t) - watch_ms;
-    if (spare_ms < check_ms) {
-        struct str why = arena_strf(&s->step.scratch, "must stay available for %g s%s", (double)watch_ms / 1000,
-                                    check_ms ? ", and then pass a health check" : "");
-        return (struct instance_finding){ FOUND_UNDECIDED, why.p };
+    if (q->skips_check ? spare_ms < 0 : !task_has_lasted(s, t, watch_ms)) {
+        bool has_check = !q->skips_check && config_check_round_ms(t->config);
+        struct instance_finding found = undecided(
+            WAIT_FOR_WATCH, arena_textf(&s->step.scratch, "must stay available for %g s%s", (double)watch_ms / 1000,
+                                        has_check ? ", and pass a health check" : ""));
+        found.wait.watch_left_ms = max_i64(-spare_ms, 0);
+        return found;
     }
 
-    int64_t unchanged_ms = s->wall_ms - q->changed_ms;
-    if (unchanged_ms >= 0 && unchanged_ms < (check_ms > QUIET_MS ? check_ms : QUIET_MS))
-        return (struct instance_finding){ FOUND_UNDECIDED, "must stay available after the changes of other jobs" };
+    if (!has_outlasted_change(s, q, t))
+        return undecided(WAIT_FOR_WATCH, "must stay available after the changes of other jobs");
     return judge_reach(s, q, t, spare_ms);
 }
 
@@ -202,6 +267,35 @@ static bool has_stray_extra(struct sched *s, const struct job *j, const struct a
     return false;
 }
 
+static bool is_in_question(const struct service_question *q, const struct task *t)
+{
+    if (t->is_extra || task_is_leaving(t)) return false;
+    return !q->n_instances || instance_ids_find(q->instances, q->n_instances, t->instance_id);
+}
+
+/* The task that has been available for the longest time; NULL: none is. */
+static const struct task *find_first_task(struct sched *s, const struct service_question *q, const struct job *j)
+{
+    const struct task *first = NULL;
+    for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++)
+        if (is_in_question(q, t) && task_is_available(s, t) && (!first || task_age_ms(s, t) >= task_age_ms(s, first)))
+            first = t;
+    return first;
+}
+
+/* `first` is the task that must last the watch with WATCH_FIRST_TASK. */
+static int64_t watch_of_task(const struct service_question *q, const struct task *t, const struct task *first,
+                             const struct api_stored_job_version *version)
+{
+    if (q->scope == WATCH_EACH_TASK || t == first) return *q->watch_ms;
+    return start_well_ms(t->config, version, *q->watch_ms);
+}
+
+static struct service_verdict no_verdict(enum wait_kind kind, struct str why)
+{
+    return (struct service_verdict){ .outcome = API_SERVICE_OUTCOME_UNDECIDED, .why = why, .wait = { .kind = kind } };
+}
+
 struct service_verdict service_judge(struct sched *s, struct service_question q)
 {
     struct service_verdict v = { .outcome = API_SERVICE_OUTCOME_WORKS };
@@ -210,22 +304,21 @@ struct service_verdict service_judge(struct sched *s, struct service_question q)
         return v;
 
     /* A task that has crashed would seem to be available. */
-    if (!s->connected)
-        return (struct service_verdict){ .outcome = API_SERVICE_OUTCOME_UNDECIDED,
-                                         .why = STR("The scheduler is not connected to Mesos.") };
+    if (!s->connected) return no_verdict(WAIT_FOR_TURN, STR("The scheduler is not connected to Mesos."));
 
-    const struct api_stored_job_version *version = store_job_version(s->store, q.job, j->record->release);
+    const struct api_stored_job_version *version = present_version(s, j);
     int64_t own_watch_ms = version_watch_ms(version), n[FINDINGS] = { 0 };
     if (!q.watch_ms) q.watch_ms = &own_watch_ms;
     if (!q.deadline_ms) q.deadline_ms = job_deadline_ms(s, q.job);
 
-    struct instance_finding worst = { FOUND_PASSED, NULL };
+    const struct task *first = q.scope == WATCH_FIRST_TASK ? find_first_task(s, &q, j) : NULL;
+    struct instance_finding worst = { .finding = FOUND_PASSED };
     int32_t worst_id = 0;
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks += INSTANCE_LOOKS) {
-        if (t->is_extra || task_is_leaving(t)) continue;
-        if (q.n_instances && !instance_ids_find(q.instances, q.n_instances, t->instance_id)) continue;
-        struct instance_finding own = judge_instance(s, &q, t);
+        if (!is_in_question(&q, t)) continue;
+        struct instance_finding own = judge_instance(s, &q, t, watch_of_task(&q, t, first, version));
         n[own.finding]++;
+        v.wait = wait_longer(v.wait, own.wait);
         if (own.finding == FOUND_UNDECIDED && t->status == API_SCHEDULE_STATUS_THROTTLED) v.throttled = t;
         if (own.finding <= worst.finding) continue;
         worst = own;
@@ -234,14 +327,13 @@ struct service_verdict service_judge(struct sched *s, struct service_question q)
 
     /* No agent is eligible for a job with one instance per agent, or an update is between two tasks. */
     if (!n[worst.finding] && !j->active_update) return v;
-    if (!n[worst.finding])
-        return (struct service_verdict){ .outcome = API_SERVICE_OUTCOME_UNDECIDED, .why = STR("It is being updated.") };
+    if (!n[worst.finding]) return no_verdict(WAIT_FOR_EXIT, STR("It is being updated."));
 
-    int64_t tolerated = version && version->settings ? version->settings->max_failed_instances : 0;
+    int64_t tolerated = version && version->settings && !q.is_start ? version->settings->max_failed_instances : 0;
     v.outcome = outcome_of(n, tolerated + q.tolerated);
     if (v.outcome == API_SERVICE_OUTCOME_WORKS && has_stray_extra(s, j, version)) {
-        v.outcome = q.waited_ms > q.deadline_ms ? API_SERVICE_OUTCOME_FAILS : API_SERVICE_OUTCOME_UNDECIDED;
-        v.why = STR("An extra instance has another version.");
+        v = no_verdict(WAIT_FOR_EXIT, STR("An extra instance has another version."));
+        if (q.waited_ms > q.deadline_ms) v.outcome = API_SERVICE_OUTCOME_FAILS;
         return v;
     }
     if (v.outcome == API_SERVICE_OUTCOME_WORKS) return v;

@@ -4,7 +4,6 @@
 #include "core/base/limits.h"
 #include "core/base/map.h"
 #include "core/replace/replace_impl.h"
-#include "core/launch/plan.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/filter.h"
 #include "core/placement/fit/holds.h"
@@ -15,6 +14,7 @@
 #include "core/store/update_status.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/health.h"
+#include "core/tasks/passed_checks.h"
 #include "core/tasks/tasks.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
@@ -138,7 +138,7 @@ struct str surge_to_inherit(struct command *c, const struct api_task_config *tas
 /* Without a health check, even a task that exits at its start is available for a moment. */
 int64_t surge_startup_ms(const struct config *config)
 {
-    return launch_command(config_plan(config))->health_check ? 0 : STARTUP_MS;
+    return config_has_check(config) ? 0 : STARTUP_MS;
 }
 
 struct surge_terms surge_terms_of_job(struct sched *s, const struct task *t)
@@ -202,10 +202,11 @@ static bool is_excused(struct sched *s, const struct task *t, const struct surge
 }
 
 /* On a quiet service, the watch may end before update.max_error_rate has enough requests to reject the extra. */
-static bool has_passed_watch(const struct sched *s, const struct task *extra, const struct surge_terms *terms)
+static bool has_passed_watch(struct sched *s, const struct task *extra, const struct surge_terms *terms)
 {
     int64_t extension_ms = terms->watch_ms && features_judge_requests(s, extra) == REQUESTS_DOUBTED ? DOUBT_MS : 0;
-    return task_age_ms(s, extra) >= terms->watch_ms + extension_ms;
+    if (task_age_ms(s, extra) < terms->watch_ms + extension_ms) return false;
+    return !terms->ends_with_check || task_has_lasted(s, extra, terms->watch_ms);
 }
 
 /* `w` is the replacement whose task must stop, or NULL. */

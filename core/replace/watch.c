@@ -7,6 +7,7 @@
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/health.h"
+#include "core/tasks/passed_checks.h"
 #include "core/tasks/pulling.h"
 #include "core/tasks/stop_cause.h"
 
@@ -93,8 +94,7 @@ static int64_t patience_left_ms(const struct sched *s, const struct watch *w, co
     return time_left_without_pulls(s, j, w->patience_ms, waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
 }
 
-enum replacement_stage watch_judge(const struct sched *s, const struct watch *w, const struct task *t,
-                                   int64_t *stable_ms)
+enum replacement_stage watch_judge(struct sched *s, const struct watch *w, const struct task *t, int64_t *stable_ms)
 {
     if (watch_failures(s, w, t) > w->max_failures) return STAGE_FAILED;
     if (!task_is_available(s, t))
@@ -107,16 +107,17 @@ enum replacement_stage watch_judge(const struct sched *s, const struct watch *w,
         *stable_ms = s->mono_ms + (age_ms < w->ms ? w->ms - age_ms : 0);
     }
     if (s->mono_ms < passing_ms(s, w, *stable_ms)) return STAGE_WATCHED;
+    if (w->ends_with_check && !task_has_lasted(s, t, w->ms)) return STAGE_WATCHED;
     return w->needs_edge && features_reach(s, t).reach == REACH_NONE ? STAGE_WATCHED : STAGE_PASSED;
 }
 
 int64_t watch_next_ms(const struct sched *s, const struct replacement *r)
 {
-    enum { EDGE_POLL_MS = 250 };
+    enum { POLL_MS = 250 }; /* for the check and the edge */
     const struct watch *w = &r->request.watch;
     if (r->stage == STAGE_WATCHED) {
         int64_t left_ms = passing_ms(s, w, r->stable_ms) - s->mono_ms;
-        return left_ms > 0 ? left_ms : EDGE_POLL_MS;
+        return left_ms > 0 ? left_ms : POLL_MS;
     }
     return w->patience_ms ? patience_left_ms(s, w, store_job(s->store, r->job->key)) : INT64_MAX;
 }

@@ -41,6 +41,7 @@ static struct api_restart_settings *accept_settings(struct command *c, const str
     if (args->settings) *s = *args->settings;
     if (!s->has_batch_size) THRIFT_SET(s, batch_size, 1);
     if (!s->has_watch_ms) {
+        if (!s->has_watches_once) THRIFT_SET(s, watches_once, true);
         int32_t version = record_load(c->s, args->job, c->a)->release;
         THRIFT_SET(s, watch_ms, version_watch_ms(store_job_version(c->s->store, args->job, version)));
     }
@@ -185,6 +186,7 @@ void cmd_rebalance_job(struct command *c)
 
     struct api_restart_settings *defaults = accept_settings(c, &(struct api_restart_job_args){ .job = args->job });
     if (!defaults) return;
+    defaults->watches_once = false;
     struct api_job_restart r = new_restart(c, args->restart_id, defaults);
     THRIFT_SET(&r, is_rebalance, true);
     THRIFT_SET(&r, total, (int32_t)job_present(j));

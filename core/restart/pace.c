@@ -7,7 +7,7 @@
 #include "core/replace/success.h"
 #include "core/replace/surge.h"
 #include "core/jobs/ranges.h"
-#include "core/record/record.h"
+#include "core/record/facts.h"
 #include "core/restart/balance.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/pulling.h"
@@ -111,14 +111,30 @@ void pacer_look_within(struct sched *s, struct pacer *p, int64_t ms)
     sched_timer_set(s, &p->timer, TIMER_NEEDS_FRAMEWORK, ms, on_look);
 }
 
-/* For an instance that needs no stop any more. The failure that has led to a retry may have the batch's timestamp. */
-static struct replacement_request request_to_watch(struct pacer *p, const struct api_job_restart *r)
+/* In an application, the first task lasts the watch, and the others need only to start well. Each task with data has
+ * files of its own. */
+static bool watches_once(struct sched *s, const struct job *j, const struct api_job_restart *r)
 {
+    return r->settings->watches_once && job_membership(s, j->text) && !job_has_data(s, &j->key);
+}
+
+static int64_t watch_of_next_ms(struct sched *s, const struct job *j, const struct api_job_restart *r)
+{
+    const struct task *t = store_job_previous(j, NULL);
+    if (!t || !r->restarted || !watches_once(s, j, r)) return r->settings->watch_ms;
+    return start_well_ms(t->config, store_job_version(s->store, &j->key, j->record->release), r->settings->watch_ms);
+}
+
+/* For an instance that needs no stop any more. The failure that has led to a retry may have the batch's timestamp. */
+static struct replacement_request request_to_watch(struct sched *s, struct pacer *p, const struct api_job_restart *r)
+{
+    const struct job *j = store_job(s->store, p->key);
     static const struct replacement_hooks hooks = { review_request, on_stop, pacer_on_news };
     return (struct replacement_request){ .cause = r->keeps_budget ? GATE_RESTART : GATE_SIZED_RESTART,
                                          .even_if_blocked = r->settings->even_if_blocked,
                                          .watch = { .is_wanted = true,
-                                                    .ms = r->settings->watch_ms,
+                                                    .ms = watch_of_next_ms(s, j, r),
+                                                    .ends_with_check = !r->restarted && watches_once(s, j, r),
                                                     .needs_contact = true,
                                                     .since_ms = r->batch_ms + 1,
                                                     .counts_each_failure = r->is_rebalance,
@@ -143,7 +159,7 @@ int64_t restart_time_left_ms(const struct sched *s, const struct job *j, const s
 static struct replacement_request request_to_restart(struct sched *s, struct pacer *p, const struct api_job_restart *r,
                                                      const struct task *t)
 {
-    struct replacement_request w = request_to_watch(p, r);
+    struct replacement_request w = request_to_watch(s, p, r);
     w.task = t;
     w.message = arena_strf(&s->step.scratch, "Restarted by %.*s", STR_ARG(r->user));
     w.batch = r->settings->batch_size;
@@ -235,7 +251,7 @@ static enum replacement_stage watch_instance(struct sched *s, const struct job *
 static bool watch_batch(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
     struct arena *a = &s->step.scratch;
-    struct replacement_request w = request_to_watch(p, r);
+    struct replacement_request w = request_to_watch(s, p, r);
     struct ranges watched = { 0 }, failed = { 0 };
     bool has_changed = false;
     for (int looks = 0; r->n_current && looks < WATCHED_AT_ONCE; looks++, s->step.sla_looks++) {
@@ -414,8 +430,10 @@ static struct service_verdict restart_verdict(struct sched *s, const struct job 
     /* The instances that it has not restarted may fail too. */
     int64_t others = (int64_t)job_present(j) - r->total;
     int64_t tolerated = (others > 0 ? others : 0) + r->failures;
+    enum watch_scope scope = r->restarted && watches_once(s, j, r) ? WATCH_NO_TASK : WATCH_EACH_TASK;
     return service_judge(s, (struct service_question){ .job = &j->key,
                                                        .since_ms = r->batch_ms,
+                                                       .scope = scope,
                                                        .waited_ms = s->wall_ms - r->changed_ms,
                                                        .watch_ms = &r->settings->watch_ms,
                                                        .tolerated = (int32_t)tolerated });

@@ -111,7 +111,9 @@ struct status_update {
     bool has_uuid;                    /* must be acknowledged */
     uint8_t uuid[16];
     enum task_health health;
-    int64_t timestamp_ms; /* -1 = unset */
+    bool takes_check_requests; /* the master knows EFFECT_CHECK */
+    int64_t check_request;     /* a check has passed that began after this request; 0: the update answers none */
+    int64_t timestamp_ms;      /* -1 = unset */
     bool never_ran;       /* set by group_status.c: the main process of a group has ended, and was only seen starting */
     bool exceeded_volume; /* the limit for which the agent has killed the task is that of its persistent volume */
     bool has_last_use;
@@ -209,6 +211,7 @@ enum effect_type {
     EFFECT_RECONCILE,
     EFFECT_ACK,
     EFFECT_REVIVE, /* asks the master to offer at once what is free; it has no data */
+    EFFECT_CHECK,  /* asks mesos-local for a health check: core/tasks/passed_checks.h */
     EFFECT_COORDINATOR,
     EFFECT_SECRETS,
     EFFECT_CERTIFICATE, /* core/platform/network/certificates/certificates.h */
@@ -302,6 +305,10 @@ struct effect {
             struct str task_id, agent_id;
             uint8_t uuid[16];
         } ack;
+        struct {
+            struct str task_id, agent_id;
+            int64_t request; /* not 0; it returns in status_update.check_request */
+        } check;
         struct { /* an HTTP request to an SLA coordinator; it is always followed by an EV_COORDINATOR */
             uint64_t question;
             struct str url, body;

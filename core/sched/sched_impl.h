@@ -205,6 +205,7 @@ struct sched {
     struct map strays;
     struct map members;       /* core/tasks/group_status.h */
     struct map failing_tasks; /* core/tasks/failed_checks.h */
+    struct passed_checks *passed_checks;
     struct downloads *downloads;
     struct placement *placement;
     struct storage_checks *storage_checks;

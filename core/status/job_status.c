@@ -1,5 +1,6 @@
 /* getJobStatus. */
 #include "core/cron/cron.h"
+#include "core/base/order.h"
 #include "core/replace/success.h"
 #include "core/jobs/checks.h"
 #include "core/launch/names.h"
@@ -23,6 +24,7 @@
 #include "core/tasks/unconfirmed.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
+#include "core/thrift/update_watch.h"
 #include "core/update/canary.h"
 #include "core/update/engine.h"
 
@@ -401,6 +403,18 @@ static bool count_next_batch(struct sched *s, struct batched_read *r)
     return true;
 }
 
+static int64_t watch_of_wait(struct sched *s, const struct inquiry *q)
+{
+    const struct api_job_wait *wait = q->args->wait;
+    int64_t whole_ms = q->result->watch_ms;
+    if (wait->most_watch_ms > 0) return min_i64(wait->most_watch_ms, whole_ms);
+    if (wait->full_watch || wait->cause == API_WAIT_CAUSE_REPLACEMENT) return whole_ms;
+    if (wait->cause != API_WAIT_CAUSE_START) return min_i64(STARTUP_WATCH_MS, whole_ms);
+
+    int32_t version = record_load(s, q->args->job, &s->step.scratch)->release;
+    return version_start_watch_ms(store_job_version(s->store, q->args->job, version));
+}
+
 static void describe_wait(struct sched *s, struct inquiry *q)
 {
     const struct api_job_wait *wait = q->args->wait;
@@ -413,9 +427,10 @@ static void describe_wait(struct sched *s, struct inquiry *q)
                                          .n_instances = q->args->n_instances,
                                          .since_ms = s->wall_ms - waited_ms,
                                          .waited_ms = waited_ms };
-    int64_t most_watch_ms = wait->most_watch_ms;
-    question.ends_with_watch = most_watch_ms > 0;
-    if (most_watch_ms > 0 && most_watch_ms < q->result->watch_ms) question.watch_ms = &most_watch_ms;
+    int64_t watch_ms = watch_of_wait(s, q);
+    question.watch_ms = &watch_ms;
+    question.skips_check = wait->most_watch_ms > 0;
+    question.is_start = wait->cause == API_WAIT_CAUSE_START;
     struct service_verdict v = service_judge(s, question);
     THRIFT_SET(q->result, outcome, v.outcome);
     q->result->outcome_reason = arena_str(q->a, v.why);

@@ -8,6 +8,7 @@
 
 /* A lookup among the tasks that are reported lost costs about as much as examining this many tasks. */
 enum { LOOKUP_COST = 4 };
+enum { REPORT_MS = 1000 }; /* for the report of a failed check to arrive */
 
 bool task_is_available(const struct sched *s, const struct task *t)
 {
@@ -17,6 +18,11 @@ bool task_is_available(const struct sched *s, const struct task *t)
 static int64_t round_ms(const struct api_health_check *check)
 {
     return (int64_t)((check->interval_secs + check->timeout_secs) * 1000);
+}
+
+static int64_t timeout_ms(const struct api_health_check *check)
+{
+    return (int64_t)(check->timeout_secs * 1000);
 }
 
 /* If the checks are far apart, one is enough. */
@@ -53,9 +59,18 @@ int64_t config_sustained_failure_ms(const struct config *config)
 
 int64_t config_check_round_ms(const struct config *config)
 {
-    enum { REPORT_MS = 1000 };
     int64_t ms = longest_ms(config, round_ms);
     return ms ? ms + REPORT_MS : 0;
+}
+
+int64_t config_check_timeout_ms(const struct config *config)
+{
+    return longest_ms(config, round_ms) ? longest_ms(config, timeout_ms) + REPORT_MS : 0;
+}
+
+bool config_has_check(const struct config *config)
+{
+    return launch_command(config_plan(config))->health_check != NULL;
 }
 
 int64_t config_grace_ms(const struct config *config)

@@ -31,10 +31,14 @@ static inline bool task_may_recover(const struct sched *s, const struct task *t)
     return t->unhealthy && task_recovery_left_ms(s, t) > 0;
 }
 
-/* The times of a config's health checks: after which a failure is sustained; in which the next check has begun, and
- * its failure would have been reported; and in which a new task may fail them. The last two are 0 without a check. */
+/* Whether its tasks are RUNNING only after a health check has passed. */
+bool config_has_check(const struct config *config);
+/* The time after which the failure of a config's health checks is sustained. */
 int64_t config_sustained_failure_ms(const struct config *config);
+/* These are 0 without a check: the time in which the next check has begun, and its failure would have been reported;
+ * the same for a check that has begun; and the time in which a new task may fail its checks. */
 int64_t config_check_round_ms(const struct config *config);
+int64_t config_check_timeout_ms(const struct config *config);
 int64_t config_grace_ms(const struct config *config);
 
 /* Completes "the instance ...", for example with "is failing its health check". NULL if the task is available. */

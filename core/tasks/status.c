@@ -2,8 +2,8 @@
  * is durable, like every effect. */
 #include "core/base/logline.h"
 #include "core/base/stats.h"
-#include "core/launch/plan.h"
 #include "core/launch/task_members.h"
+#include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/failed_checks.h"
 #include "core/tasks/group_status.h"
@@ -16,6 +16,7 @@
 #include "core/tasks/tasks.h"
 #include "core/tasks/time_limit.h"
 #include "core/tasks/unreachable.h"
+#include "core/thrift/job_options.h"
 #include "core/thrift/task_messages.h"
 
 static const enum api_schedule_status meaning[MESOS_STATES] = {
@@ -59,7 +60,7 @@ static bool awaits_check(const struct task *t, enum task_health health)
 
     /* See core/tasks/health.h. Of a group, group_status.c has judged each member. */
     if (health == HEALTH_BAD && task_option(t->config->api, OPTION_HEALTH_UNLIMITED).p) return false;
-    return launch_command(config_plan(t->config))->health_check != NULL;
+    return config_has_check(t->config);
 }
 
 bool task_has_run(const struct task *t)

@@ -29,6 +29,10 @@
 #define DOCKER_OWNER_EXECUTOR_USER "EXECUTOR_USER"
 /* In TaskConfig.metadata: the patterns of the field `allow`, with commas between them. */
 #define OPTION_ALLOW "aurora.allow"
+/* In TaskConfig.metadata: `pull`, if it concerns only releases. */
+#define OPTION_PULL "aurora.pull"
+#define PULL_AT_RELEASE "release"
+#define PULL_ONCE "once"
 /* In JobUpdateRequest.metadata: the number of updated instances after which the update waits for its promotion. */
 #define OPTION_CANARY "aurora.canary"
 /* In JobUpdateRequest.metadata: how many of a million requests the new version may fail. */
@@ -53,6 +57,12 @@ static inline bool task_has_ports(const struct api_task_config *task)
     for (uint32_t i = 0; i < task->n_resources; i++)
         if (task->resources[i].named_port.p) return true;
     return false;
+}
+
+static inline bool metadata_is_pull(const struct api_metadata *m)
+{
+    if (!str_eq(m->key, STR(OPTION_PULL))) return false;
+    return str_eq(m->value, STR(PULL_AT_RELEASE)) || str_eq(m->value, STR(PULL_ONCE));
 }
 
 static inline bool task_is_one_off(const struct api_task_config *task)

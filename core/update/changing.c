@@ -23,6 +23,7 @@ struct watch updater_watch(const struct updater *u, int64_t since_ms)
 {
     return (struct watch){ .is_wanted = true,
                            .ms = u->watch_ms,
+                           .ends_with_check = updater_watch_ends_with_check(u),
                            .since_ms = since_ms,
                            .max_failures = u->settings->max_per_instance_failures,
                            .judges_requests = u->forward,

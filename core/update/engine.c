@@ -239,10 +239,19 @@ bool update_is_stuck(const struct sched *s, const struct job *j)
     return a && a->updater && updater_is_stuck(a->updater);
 }
 
-bool update_is_finishing(const struct sched *s, const struct job *j)
+bool update_has_started_well(const struct sched *s, const struct job *j)
 {
     const struct active_update *a = j->active_update ? find(s, &j->key) : NULL;
-    return a && a->updater && updater_is_finishing(s, a->updater);
+    return a && a->updater && updater_has_started_well(s, a->updater);
+}
+
+struct wait_state update_wait(const struct sched *s, const struct job *j)
+{
+    assert(j->active_update);
+    const struct active_update *a = find(s, &j->key);
+
+    /* Without an updater, it is paused or needs a pulse. */
+    return a && a->updater ? updater_wait(s, a->updater) : (struct wait_state){ .kind = WAIT_FOR_HELP };
 }
 
 /* ---------------- work ---------------- */

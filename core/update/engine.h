@@ -2,6 +2,7 @@
 #ifndef AURORA_CORE_UPDATE_ENGINE_H
 #define AURORA_CORE_UPDATE_ENGINE_H
 
+#include "core/replace/wait_kind.h"
 #include "core/sched/sched_impl.h"
 
 /* Stores the event, whose state must be allowed, and begins or ends the work on the update. It may repeat the present
@@ -21,8 +22,10 @@ bool update_pulse(struct sched *s, const struct api_job_update_key *key);
 struct str update_waiting_for(const struct sched *s, const struct api_job_update_details *d, struct arena *a);
 /* Whether the job has a rolling update that is stuck. */
 bool update_is_stuck(const struct sched *s, const struct job *j);
-/* Whether the job has an update of a release whose version has passed its watch, and no old task serves any more. */
-bool update_is_finishing(const struct sched *s, const struct job *j);
+/* Whether the job has an update of a release after which no old task serves, and whose new tasks have started well. */
+bool update_has_started_well(const struct sched *s, const struct job *j);
+/* What the job's active update is waiting for. */
+struct wait_state update_wait(const struct sched *s, const struct job *j);
 
 /* Removes the statistics of a job that has no tasks any more. */
 void update_remove_stats(struct sched *s, const struct api_job_key *job);

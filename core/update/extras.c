@@ -32,6 +32,7 @@ struct surge_terms extras_terms(const struct instance *i)
     return (struct surge_terms){ .n = n < u->surge ? (int32_t)n : u->surge,
                                  .config = i->target,
                                  .watch_ms = u->forward ? u->watch_ms : surge_startup_ms(i->target),
+                                 .ends_with_check = updater_watch_ends_with_check(u),
                                  .limit_with_others = u->forward && u->n_ended == u->n_failed ? u->surge : 0,
                                  .is_excused = is_excused,
                                  .arg = u };
@@ -75,14 +76,16 @@ void extras_review(struct sched *s, struct updater *u)
     if (n_failed > u->extras.n_failed) u->extras.n_failed = n_failed;
 }
 
-bool extras_are_watched(const struct sched *s, const struct updater *u)
+const struct task *extras_find_watched(const struct sched *s, const struct updater *u)
 {
-    int64_t ms = u->watch_ms;
     const struct job *j = updater_job(s, u);
     uint32_t left = u->forward ? j->n_extra : 0;
-    for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left -= t->is_extra)
-        if (t->is_extra && task_is_available(s, t) && task_age_ms(s, t) < ms) return true;
-    return false;
+    for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left -= t->is_extra) {
+        if (!t->is_extra || !task_is_available(s, t)) continue;
+        int64_t check_ms = updater_watch_ends_with_check(u) ? config_check_timeout_ms(t->config) : 0;
+        if (task_age_ms(s, t) < u->watch_ms + check_ms) return t;
+    }
+    return NULL;
 }
 
 bool extras_adopt(struct sched *s, const struct instance *i)

@@ -1,5 +1,6 @@
 /* What a rolling update is waiting for, and the deadline that ends the wait. */
 #include "core/base/buf.h"
+#include "core/base/order.h"
 #include "core/replace/surge.h"
 #include "core/placement/placement.h"
 #include "core/tasks/availability.h"
@@ -85,7 +86,7 @@ static bool any_watch_has_begun(struct sched *s, struct updater *u)
     if (!u->working) return false;
     for (const struct instance *i = u->working; i; i = i->working_next)
         if (is_watched(s, i)) return true;
-    return u->surge && extras_are_watched(s, u);
+    return u->surge && extras_find_watched(s, u);
 }
 
 void progress_give_up(struct sched *s, struct updater *u)
@@ -185,11 +186,48 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
             describe_instance(s, i, &out);
     }
     if (n_watched) describe_watched(u, watched, n_watched, &out);
-    if (u->surge && !surge_describe(s, updater_job(s, u), &out) && extras_are_watched(s, u))
+    if (u->surge && !surge_describe(s, updater_job(s, u), &out) && extras_find_watched(s, u))
         buf_addf(&out, " An extra instance must stay healthy for %g s.", u->watch_ms / 1000.0);
     if (n < u->n_working) buf_addf(&out, " %lld instances are in progress.", (long long)u->n_working);
 
     return buf_take(&out, a);
+}
+
+static struct wait_state wait_for_watch(const struct sched *s, const struct updater *u, const struct task *t)
+{
+    int64_t left_ms = u->watch_ms - task_age_ms(s, t);
+    if (left_ms <= 0 && features_reach(s, t).reach == REACH_NONE) return (struct wait_state){ .kind = WAIT_FOR_EDGE };
+    return (struct wait_state){ .kind = WAIT_FOR_WATCH, .watch_left_ms = max_i64(left_ms, 0) };
+}
+
+static struct wait_state wait_of_instance(const struct sched *s, const struct instance *i)
+{
+    const struct updater *u = i->updater;
+    if (i->gate == GATE_WAITS_FOR_EDGE) return (struct wait_state){ .kind = WAIT_FOR_EDGE };
+    if (i->gate >= GATE_WAITS_FOR_QUOTA) return (struct wait_state){ .kind = WAIT_FOR_HELP };
+    if (i->gate == GATE_WAITS_FOR_EXTRA) {
+        const struct task *extra = extras_find_watched(s, u);
+        return extra ? wait_for_watch(s, u, extra) : (struct wait_state){ .kind = WAIT_FOR_START };
+    }
+    if (i->gate != GATE_ALLOWS) return (struct wait_state){ .kind = WAIT_FOR_TURN };
+
+    const struct task *t = instance_task(s, i);
+    if (is_watched(s, i)) return wait_for_watch(s, u, t);
+    return (struct wait_state){ .kind = t && status_in(t->status, TASKS_STOPPING) ? WAIT_FOR_EXIT : WAIT_FOR_START };
+}
+
+struct wait_state updater_wait(const struct sched *s, const struct updater *u)
+{
+    if (updater_is_stuck(u)) return (struct wait_state){ .kind = WAIT_FOR_HELP };
+    if (!u->working)
+        return (struct wait_state){ .kind = sched_timer_is_set(&u->extras.retire) ? WAIT_FOR_EXIT : WAIT_FOR_START };
+
+    /* Examine only the first few, since a batch may have thousands of instances. */
+    struct wait_state longest = { .kind = WAIT_FOR_WATCH };
+    int n = 0;
+    for (const struct instance *i = u->working; i && n < DESCRIBED_INSTANCES; i = i->working_next, n++)
+        longest = wait_longer(longest, wait_of_instance(s, i));
+    return longest;
 }
 
 static const char *how_it_failed(const struct sched *s, const struct updater *u, int32_t id, struct arena *a)

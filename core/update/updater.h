@@ -5,6 +5,7 @@
 #ifndef AURORA_CORE_UPDATE_UPDATER_H
 #define AURORA_CORE_UPDATE_UPDATER_H
 
+#include "core/replace/wait_kind.h"
 #include "core/sched/sched_impl.h"
 
 struct active_update; /* core/update/engine.h */
@@ -37,7 +38,8 @@ int64_t updater_size_at_gate(const struct sched *s, const struct updater *u, int
 
 /* The task of an instance has changed. */
 void updater_task_changed(struct sched *s, struct updater *u, const struct task *t);
-/* See update_is_finishing(). */
-bool updater_is_finishing(const struct sched *s, const struct updater *u);
+/* See update_has_started_well() and update_wait(). */
+bool updater_has_started_well(const struct sched *s, const struct updater *u);
+struct wait_state updater_wait(const struct sched *s, const struct updater *u);
 
 #endif

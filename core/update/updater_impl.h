@@ -27,6 +27,13 @@ enum instance_turn {
     TURN_GIVEN_BACK, /* and then found no agent, so it waits for the plan after all */
 };
 
+/* watch_once.c */
+enum watch_stage {
+    WATCH_OF_EACH,  /* the update is no part of a release */
+    WATCH_OF_FIRST, /* it is, and its next task must last the watch */
+    WATCH_IS_OVER,  /* its tasks need only to start well */
+};
+
 /* An instance that has stored events. Those that are done stay, because their failures still count. */
 struct instance {
     int32_t id;
@@ -103,10 +110,11 @@ struct updater {
         int64_t at;                /* position of restore_start_next() */
         struct sched_timer rescan; /* until more is known of a task that this search has passed over */
     } restore;
-    int32_t watch_ms;     /* for the tasks that start from now on: watch_once.c */
-    bool has_passed_once; /* the version has passed one whole watch, and needs no other */
-    bool lacks_proof;     /* that is why the update fails */
-    int32_t surge;        /* surge_of_update() */
+    enum watch_stage watch_stage;
+    int32_t watch_ms;      /* for the tasks that start from now on */
+    int32_t start_well_ms; /* for which a task must run to have started well; only in a release */
+    bool lacks_proof;      /* that is why the update fails */
+    int32_t surge;         /* surge_of_update() */
     struct {
         bool were_reviewed;
         bool have_changed; /* since the last review */
@@ -132,6 +140,12 @@ static inline bool is_carried(const struct updater *u, const struct plan_range *
 static inline bool updater_has_too_many_failures(const struct updater *u)
 {
     return u->n_failed + u->extras.n_failed > u->settings->max_failed_instances;
+}
+
+/* Outside a release, the time alone counts, as in Aurora. The verdict at the end asks for the check. */
+static inline bool updater_watch_ends_with_check(const struct updater *u)
+{
+    return u->forward && u->watch_stage == WATCH_OF_FIRST;
 }
 
 static inline bool instance_is_addition(const struct instance *i)
@@ -226,8 +240,8 @@ bool room_remove_early(struct sched *s, struct updater *u);
 struct surge_terms extras_terms(const struct instance *i);
 /* Counts the failures of the extras, and removes those that are of no use in this direction. */
 void extras_review(struct sched *s, struct updater *u);
-/* Whether an extra is available, but has not passed its watch. */
-bool extras_are_watched(const struct sched *s, const struct updater *u);
+/* An extra that is available, but may not have passed its watch; NULL: none. */
+const struct task *extras_find_watched(const struct sched *s, const struct updater *u);
 /* An extra that a drain or an earlier update has left may have the number of an instance that this update adds. It then
  * becomes that instance. Returns whether one has. */
 bool extras_adopt(struct sched *s, const struct instance *i);

@@ -265,6 +265,7 @@ static struct master_config master_settings(struct wire *w)
     if (!o->simulate) {
         c.io.run = run_task;
         c.io.kill = runner_kill;
+        c.io.check = runner_check;
         c.io.forget = runner_forget;
         c.io.release = release_task;
         c.io.checkpoint = checkpoint_volumes;

@@ -188,6 +188,9 @@ static void note_effect(struct rig *r, const struct effect *e)
     case EFFECT_REVIVE:
         r->revives++;
         return;
+    case EFFECT_CHECK:
+        buf_addf(&r->trace, "check t%u\n", name_of(r, e->check.task_id)->n);
+        return;
     case EFFECT_OFFSITE:
         buf_adds(&r->trace, "run restic\n");
         return;

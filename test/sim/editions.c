@@ -81,6 +81,7 @@ static void advance_process(struct world *w, struct model_process *p)
 
     /* Mesos learns of a hang when a check times out, and kills the task after the third. */
     int64_t broken_ms = w->m->rig.now_ms - w->breaks_ms[p - w->m->processes];
+    p->hangs = shows(w, p, HANGS);
     if (shows(w, p, CRASHES) || (shows(w, p, HANGS) && broken_ms >= 3 * TIMEOUT_MS))
         model_exit(w->m, p, RIG_FAILED);
     else if (shows(w, p, HANGS) && broken_ms >= TIMEOUT_MS && p->is_healthy)
@@ -274,6 +275,7 @@ static void run_seed(uint64_t seed, char why[256], void *n_outcomes)
     struct model *m = w->m = model_new_brisk(seed, &config, 2, 4, why);
     m->tick_ms = 250;
     m->rig.compares_seldom = true;
+    m->takes_check_requests = seed % 2;
     m->hooks.launch = on_launch;
     m->observer = w;
     assert_true(model_call(

@@ -125,6 +125,7 @@ static int set_up(void **state)
 
     memset(&w, 0, sizeof(w));
     m = model_new_brisk(1, &config, 4, 4, w.why);
+    m->takes_check_requests = true;
     m->hooks = (struct model_hooks){ .step = on_step, .launch = on_launch, .kill = on_kill };
     assert_true(model_call(
         m, "setQuota", "{'ownerRole':'web','quota':{'resources':[{'numCpus':99},{'ramMb':9999},{'diskMb':9999}]}}"));

@@ -376,6 +376,7 @@ static struct model *new_world(uint64_t seed, int agents, int cpus, char why[256
     m->tick_ms = 250;
     m->rig.compares_seldom = true;
     m->max_kill_ms = 3000;
+    m->takes_check_requests = seed % 2;
     assert_true(model_call(
         m, "setQuota", "{'ownerRole':'web','quota':{'resources':[{'numCpus':99},{'ramMb':9999},{'diskMb':9999}]}}"));
     return m;

@@ -1,5 +1,6 @@
 /* What the jobs need in order to run as one release. */
 #include "admin/client/compose/routes.h"
+#include "core/thrift/job_options.h"
 
 /* ---------------- migrations ---------------- */
 
@@ -61,7 +62,6 @@ static void add_check_of_port(struct service *s)
     item_set_text(health, "port", port->name);
     job_set_duration(health, "grace", FIRST_START_SECS);
     item_set_text(health, "failures", STR("unlimited"));
-    job_set_watch(s);
 }
 
 /* A check through the socket would pass on the temporary server, and the release would go on too early. */
@@ -110,6 +110,23 @@ static void start_new_version_first(struct service *s)
         item_set_number(item_field(s->job, STR("update"), ITEM_MAP), "surge", 1);
 }
 
+static struct str image_of(const struct service *s)
+{
+    return item_find(item_find(s->job, STR("docker")), STR("image"))->text;
+}
+
+/* Compose never pulls an image that it has, and a new version of a database may convert its files. */
+static void keep_image_of_database(const struct project *p, struct service *s)
+{
+    if (s->is_batch || !item_first(item_find(s->job, STR("data"))) || item_first(item_find(s->job, STR("routes"))))
+        return;
+
+    /* One name is one image, so the choice holds for every job that has it. */
+    for (const struct service *other = p->services; other; other = other->next)
+        if (other->is_built && str_eq(image_of(other), image_of(s))) return;
+    if (!item_is(item_find(s->job, STR("pull")), "always")) item_set_text(s->job, "pull", STR(PULL_ONCE));
+}
+
 void application_finish(struct project *p)
 {
     translate_routes(p);
@@ -123,6 +140,7 @@ void application_finish(struct project *p)
         add_check_of_port(s);
         keep_versions_apart(p, s);
         start_new_version_first(s);
+        keep_image_of_database(p, s);
         translate_backup(p, s);
         note_closed_ports(p, s);
     }

@@ -46,6 +46,7 @@ struct service {
     struct mount *mounts;  /* mounts.h; an outer path comes before those in it */
     uint32_t n_mounts;
     bool is_batch;
+    bool is_built;     /* the project builds its image */
     bool starts_first; /* its new version may run beside the old one */
     enum service_order order;
     struct service *next; /* in the job file */
@@ -242,8 +243,6 @@ void job_add_parameter(struct project *p, struct service *s, const struct item *
 /* settings.c: in seconds. An invalid one is an error. */
 double duration_of(struct project *p, const struct item *item);
 void job_set_duration(struct item *map, const char *name, double secs);
-/* settings.c: sets update.watch, which depends on `health`. */
-void job_set_watch(struct service *s);
 
 /* ---- passwords.c ---- */
 

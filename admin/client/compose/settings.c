@@ -12,8 +12,6 @@ enum { DEFAULT_RAM_MB = 512, LARGE_RAM_MB = 2048, GUESSED_LIMIT_FACTOR = 8, DEFA
 /* Compose reserves nothing, so an application reserves little: what fits a machine there must fit it here. */
 #define SMALL_CPUS 0.1
 enum { SMALL_RAM_MB = 32, SMALL_DATABASE_RAM_MB = 64, SMALL_LARGE_RAM_MB = 256 };
-/* How long `job run` watches a new instance. Without a check that tells when it is ready, that includes its start. */
-enum { WATCH_CHECKED_SECS = 10, WATCH_UNCHECKED_SECS = 30 };
 
 /* Images that do not start with DEFAULT_RAM_MB. */
 static const char large_images[] = "elasticsearch opensearch logstash kibana azure-sql-edge cassandra kafka cp-kafka "
@@ -89,6 +87,7 @@ static void translate_image(struct project *p, struct service *s)
         project_error(p, image, "\"image\" must be the name of an image");
     item_set_text(item_field(s->job, STR("docker"), ITEM_MAP), "image", name);
 
+    s->is_built = build != NULL;
     item_skip(build);
     if (build && strchr(name.p, '/'))
         note_add(p, build, "nothing builds %s; if its registry lacks it, build and push it", name.p);
@@ -219,14 +218,6 @@ void translate_lifecycle(struct project *p, struct service *s)
     if (is_doubtful && !service_listens(p, s))
         note_add(p, restart ? restart : s->from,
                  "the job is restarted whenever it exits; if it should run once, add \"service: false\"");
-    job_set_watch(s);
-}
-
-void job_set_watch(struct service *s)
-{
-    bool has_check = item_first(item_find(s->job, STR("health")));
-    job_set_duration(item_field(s->job, STR("update"), ITEM_MAP), "watch",
-                     has_check ? WATCH_CHECKED_SECS : WATCH_UNCHECKED_SECS);
 }
 
 static void translate_labels(struct project *p, struct service *s)

@@ -234,7 +234,9 @@ const struct verb app_revert = {
     .summary = "Return all services and cron jobs to an earlier release",
     .description =
         "It needs no file, and runs no batch job. Without --to, it undoes the newest release, and only if that "
-        "has succeeded, is no revert, and none is in progress. Otherwise it lists the numbers, and exits with 10.",
+        "has succeeded, is no revert, has changed a config or an image, and none is in progress. Otherwise it lists "
+        "the "
+        "numbers, and exits with 10.",
     .options = revert_options,
     .run_in = revert,
 };

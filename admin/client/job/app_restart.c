@@ -66,9 +66,6 @@ static enum status restart(struct cluster *c)
     const struct api_application *app;
     enum status st = application_fetch(c, o.key.job, false, &app);
     if (st) return st;
-    if (app->active_release)
-        return fail(STATUS_REFUSED, "Release %d is in progress. Wait for its end, or run 'aurora app abort %s'.",
-                    app->active_release, o.key.text);
 
     struct key_list keys;
     st = list_services(c, app, &keys);

@@ -335,6 +335,7 @@ static struct api_restart_settings chosen_settings(void)
     if (client.even_if_blocked) THRIFT_SET(&settings, even_if_blocked, true);
     if (o.has_batch_size) THRIFT_SET(&settings, batch_size, o.batch_size);
     THRIFT_SET(&settings, watch_ms, client_real_time((int64_t)not_negative(o.watch_secs) * 1000));
+    if (!o.has_watch) THRIFT_SET(&settings, watches_once, true);
     THRIFT_SET(&settings, max_failures, o.max_total_failures);
     THRIFT_SET(&settings, max_retries, not_negative(o.max_per_instance_failures));
     return settings;

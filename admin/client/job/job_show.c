@@ -5,6 +5,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
 #include "core/thrift/job_options.h"
+#include "core/thrift/update_watch.h"
 
 /* ---- inspect ---- */
 
@@ -122,7 +123,7 @@ static void write_export(struct buf *out, struct jobspec *spec)
         jobspec_write_with_update(out, spec, format);
         const char *when = pause_of_update(spec, format);
         if (when) warn("an update from this file pauses %s; --no-settings leaves that out", when);
-        if (format == JOBSPEC_LONG && spec->n_update_metadata)
+        if (format == JOBSPEC_LONG && update_has_options(spec->update_metadata, spec->n_update_metadata))
             warn("this format has no canary, surge or progress_deadline; export without --json to keep them");
         return;
     }

@@ -16,9 +16,7 @@ static enum status look_at(struct deployed_job *j, int64_t waited_ms, bool is_fi
 
     struct arena a = { 0 };
     const struct api_job_status_result *s;
-    struct outcome_question q = { .job = &j->rollout.key->job,
-                                  .waited_ms = waited_ms,
-                                  .most_watch_ms = j->result.most_watch_ms };
+    struct outcome_question q = { .job = &j->rollout.key->job, .waited_ms = waited_ms, .cause = API_WAIT_CAUSE_OTHER };
     enum status st = outcome_ask(j->rollout.cluster, q, &a, &s);
 
     /* A stop or an update since the rollout is another command's business. */

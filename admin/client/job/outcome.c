@@ -4,7 +4,7 @@
 #include "admin/client/lib/wait.h"
 #include "core/thrift/job_key.h"
 
-enum { POLL_MS = 500 };
+enum { POLL_MS = 250 };
 
 enum status outcome_ask(struct cluster *c, struct outcome_question q, struct arena *a,
                         const struct api_job_status_result **ret)
@@ -12,7 +12,8 @@ enum status outcome_ask(struct cluster *c, struct outcome_question q, struct are
     struct api_job_wait wait = { 0 };
     THRIFT_SET(&wait, waited_ms, client_real_time(q.waited_ms));
     THRIFT_SET(&wait, asks_outcome, true);
-    if (q.most_watch_ms) THRIFT_SET(&wait, most_watch_ms, q.most_watch_ms);
+    if (q.cause) THRIFT_SET(&wait, cause, q.cause);
+    if (client.full_watch) THRIFT_SET(&wait, full_watch, true);
 
     struct api_response *r;
     struct api_job_key job = *q.job;

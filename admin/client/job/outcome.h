@@ -6,8 +6,8 @@
 
 struct outcome_question {
     const struct api_job_key *job;
-    int64_t waited_ms;       /* on the client's clock; earlier crashes do not count */
-    int32_t most_watch_ms;   /* 0: the job's whole watch, and a check after it */
+    int64_t waited_ms; /* on the client's clock; earlier crashes do not count */
+    enum api_wait_cause cause;
     const int32_t *instance; /* NULL: the question is about all */
 };
 

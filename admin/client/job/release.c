@@ -21,6 +21,7 @@ enum {
 struct follower {
     struct cluster *cluster;
     enum api_release_job_state shown[MAX_JOBS];
+    bool has_shown_watch[MAX_JOBS];
     struct buf wait; /* what the release waits for */
     int64_t wait_ms; /* since when */
     bool has_shown_wait, has_shown_remedy, has_shown_failure;
@@ -98,9 +99,27 @@ static void show_jobs(struct follower *f, const struct api_release *r)
         printf("%s%*s  %s", job_key_text(j->key, &client.arena).p, (int)(width - j->key->name.n), "",
                outcome_of_job(j));
         if (j->state == API_RELEASE_JOB_STATE_DONE && seconds > 0) printf(" in %s", duration_text(seconds));
+        if (j->state == API_RELEASE_JOB_STATE_DONE && j->has_moved_tag) printf(", with the new image of its tag");
         printf("\n");
     }
     (void)fflush(stdout);
+}
+
+static void show_watches(struct follower *f, const struct api_release *r)
+{
+    enum { SHOWN_WATCH_MS = 2500 }; /* a shorter one is over before the line has been read */
+    const char *version = r->reverts_to || r->failure ? "earlier" : "new";
+    for (uint32_t i = 0; i < r->n_jobs && i < MAX_JOBS; i++) {
+        const struct api_release_job *j = &r->jobs[i];
+        if (j->watch_left_ms < SHOWN_WATCH_MS || f->has_shown_watch[i]) continue;
+        f->has_shown_watch[i] = true;
+
+        const char *job = job_key_text(j->key, &client.arena).p, *left = duration_text((j->watch_left_ms + 500) / 1000);
+        if (j->has_visitors)
+            say("Visitors get the %s version of %s. It is watched for %s more.", version, job, left);
+        else
+            say("The %s version of %s runs. It is watched for %s more.", version, job, left);
+    }
 }
 
 /* The cause is shown as soon as it is known, since the rollback may take minutes. */
@@ -145,16 +164,12 @@ static void show_wait(struct follower *f, const struct api_release *r, struct ar
     diagnosis_add_line(&out, "", arena_strf(a, "Release %d is waiting. %s", r->number, buf_cstr(&f->wait)));
     add_obstacles(&out, f->cluster, r, a);
 
-    /* Neither a rollback nor a revert can be aborted, but a revert takes their place. */
-    const char *key = job_text(f->cluster->name, r->application);
-    if (!f->has_shown_remedy && r->state == API_RELEASE_STATE_DEPLOYING && !r->reverts_to)
-        buf_addf(&out, "'aurora app abort %s' ends the release.\n", key);
-    else if (!f->has_shown_remedy && r->state == API_RELEASE_STATE_DEPLOYING)
-        buf_addf(&out, "'aurora app revert --even-if-blocked --to %d %s' does not wait for room or an edge.\n",
-                 r->reverts_to, key);
-    else if (!f->has_shown_remedy && r->state == API_RELEASE_STATE_ROLLING_BACK && r->replaces)
-        buf_addf(&out, "'aurora app revert --to %d %s' ends the release.\n", r->replaces, key);
-    f->has_shown_remedy = true;
+    if (r->remedy.n && !f->has_shown_remedy) {
+        bool is_abort = r->state == API_RELEASE_STATE_DEPLOYING && !r->reverts_to;
+        buf_addf(&out, "'aurora %s %s' %s.\n", one_line(r->remedy), job_text(f->cluster->name, r->application),
+                 is_abort ? "ends the release" : "does not wait for room or an edge");
+        f->has_shown_remedy = true;
+    }
     say_lines(&out);
 }
 
@@ -250,6 +265,7 @@ static enum status look(struct follower *f, const struct api_release *started, s
     if (r->created_ms != started->created_ms) return fail(STATUS_UNKNOWN, "The release is no longer stored.");
 
     if (!client.json) show_jobs(f, r);
+    if (!client.json) show_watches(f, r);
     show_failure(f, r);
     show_wait(f, r, a);
     if (has_ended(r) || r->awaits_promotion) result->release = thrift_clone(&api_release_desc, r, &client.arena);

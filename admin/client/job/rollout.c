@@ -13,11 +13,7 @@
 
 #include <stdio.h>
 
-enum {
-    REPORT_MS = 1000,           /* between two reports of the progress */
-    MAX_WATCH_MS = 5000,        /* long enough to notice a service that crashes at startup */
-    SHORT_WATCH_MS = 30 * 1000, /* a longer one, such as the default, is meant only for updates */
-};
+enum { REPORT_MS = 1000 }; /* between two reports of the progress */
 
 /* Of the rollout that is being followed. */
 static struct {
@@ -52,19 +48,22 @@ struct outcome {
 };
 
 /* For a service whose instances have been created or replaced. */
-static enum status judge_service(const struct rollout *r, struct arena *a, struct outcome *o)
+static enum status judge_service(const struct rollout *r, enum api_wait_cause cause, struct arena *a, struct outcome *o)
 {
     if (!progress.judged_ms) progress.judged_ms = client_now_ms();
     struct outcome_question q = { .job = &r->key->job,
                                   .waited_ms = client_now_ms() - progress.judged_ms,
-                                  .most_watch_ms = client.full_watch ? 0 : MAX_WATCH_MS };
+                                  .cause = cause };
     enum status st = outcome_ask(r->cluster, q, a, &o->status);
     if (st || o->status->outcome == API_SERVICE_OUTCOME_UNDECIDED) return st;
 
     o->failed = o->status->outcome == API_SERVICE_OUTCOME_FAILS;
     o->message = o->status->summary.p;
-    if (o->failed) o->message = arena_textf(a, "%s %.*s", o->status->outcome_reason.p, STR_ARG(o->status->reason));
     if (o->failed && o->status->failing) o->exit = o->status->last_failure;
+
+    /* The summary of a start that is failing says it all. */
+    if (o->failed && (cause != API_WAIT_CAUSE_START || !o->status->failing))
+        o->message = arena_textf(a, "%s %.*s", o->status->outcome_reason.p, STR_ARG(o->status->reason));
     return STATUS_OK;
 }
 
@@ -99,7 +98,10 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
     /* The status was read first, and must show the end of the update too. */
     if (update_is_active(state) || str_eq(o->status->update_id, r->applied->update->id)) return STATUS_OK;
 
-    if (state == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) return judge_service(r, a, o);
+    if (state == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) {
+        bool has_replaced = !r->applied->in_place && !r->is_scaling;
+        return judge_service(r, has_replaced ? API_WAIT_CAUSE_REPLACEMENT : API_WAIT_CAUSE_OTHER, a, o);
+    }
     o->failed = true;
     struct str reason = STR("");
     for (uint32_t i = 1; i < d->n_update_events; i++)
@@ -164,9 +166,8 @@ static enum status judge_job(const struct rollout *r, struct arena *a, struct ou
     bool is_active = s->state == API_JOB_STATE_RUNNING || s->state == API_JOB_STATE_FAILING;
     if (is_active && !s->is_service) return STATUS_OK;
 
-    /* As in a release, a start ends with its first failure. The next crash could be minutes away. */
-    bool has_failed = s->failing && !s->may_recover && s->available < s->active && !r->is_scaling;
-    if (is_active && !has_failed && !r->stops_job) return judge_service(r, a, o);
+    if (is_active && !r->stops_job)
+        return judge_service(r, r->is_scaling ? API_WAIT_CAUSE_OTHER : API_WAIT_CAUSE_START, a, o);
 
     o->message = s->summary.p;
     o->failed = s->state != API_JOB_STATE_SUCCEEDED && !r->stops_job;
@@ -210,7 +211,6 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
         r->result->awaits_promotion = o->status->awaits_promotion;
         r->result->is_service = o->status->is_service;
         r->result->n_instances = o->status->active;
-        r->result->most_watch_ms = o->status->watch_ms > SHORT_WATCH_MS ? MAX_WATCH_MS : SHORT_WATCH_MS;
     }
     if (r->result && client.json)
         buf_add(&r->result->json, out.data, out.len);

@@ -15,7 +15,6 @@ struct rollout_result {
     bool awaits_promotion; /* only the canaries have been updated */
     bool is_service;       /* false with --detach */
     int32_t n_instances;   /* that are active, at the outcome */
-    int32_t most_watch_ms; /* for a later verdict */
 };
 
 /* Warns of --detach if there are several jobs. */

@@ -451,6 +451,10 @@ static enum status restore(void)
     THRIFT_SET(&args, copied_ms, o.copied_ms);
     THRIFT_SET(&args, prefers_new_dump, o.choice.may_be_new);
 
+    const struct api_plan *plan = rpc_preview(watch.cluster, API_METHOD_RESTORE_VOLUME, &args);
+    for (uint32_t i = 0; plan && i < plan->n_steps; i++) say("%s", one_line(plan->steps[i].text));
+    if (plan) rpc_bind_to_plan(API_METHOD_RESTORE_VOLUME, plan->consent);
+
     st = target_confirm(&volume_restore, &watch, o.yes, "Use it in place of the present data of");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_RESTORE_VOLUME, &args);
     if (!st) st = target_await_switch(&watch);

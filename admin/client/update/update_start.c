@@ -7,6 +7,7 @@
 #include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
 #include "core/base/uuid.h"
+#include "core/thrift/update_watch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,7 +62,12 @@ static struct api_job_update_request request_for(const struct job *job)
     request.metadata[request.n_metadata++] =
         (struct api_metadata){ STR(CLIENT_UPDATE_ID), arena_str(&client.arena, str_c(id)) };
     for (uint32_t i = 0; i < job->n_update_metadata; i++)
-        request.metadata[request.n_metadata++] = job->update_metadata[i];
+        if (!str_eq(job->update_metadata[i].key, STR(OPTION_WATCH)))
+            request.metadata[request.n_metadata++] = job->update_metadata[i];
+
+    /* This is Aurora's command, so it keeps Aurora's default. */
+    if (!watch_is_stated(request.settings, job->update_metadata, job->n_update_metadata))
+        request.settings->min_wait_in_instance_running_ms = AURORA_WATCH_MS;
     return request;
 }
 

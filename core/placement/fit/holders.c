@@ -195,7 +195,7 @@ static bool deserves_hold(const struct sched *s, const struct standing *x, const
 }
 
 /* Whether the task belongs to a service that has no task on any agent. */
-static bool service_is_down(const struct task *t)
+static bool service_has_no_place(const struct task *t)
 {
     const struct job *j = store_job_of(t);
     uint32_t n_waiting = j->n_in[API_SCHEDULE_STATUS_PENDING] + j->n_in[API_SCHEDULE_STATUS_THROTTLED];
@@ -208,7 +208,7 @@ static void follow_penalty(struct hold *h, const struct task *t)
 {
     if (hold_is_promise(h)) return;
     if (t->status == API_SCHEDULE_STATUS_THROTTLED)
-        hold_enter(h, h->is_claim || service_is_down(t) ? HOLD_THROTTLED : HOLD_LENT);
+        hold_enter(h, h->is_claim || service_has_no_place(t) ? HOLD_THROTTLED : HOLD_LENT);
     else if (h->state == HOLD_THROTTLED)
         hold_enter(h, HOLD_PLACE);
     else if (h->state == HOLD_LENT)

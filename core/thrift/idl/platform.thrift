@@ -99,11 +99,18 @@ struct ReleaseJob {
   38: optional string previousImageDigest
   /** Why the job has another image than was asked for. Completes a sentence that begins with the job. */
   39: optional string imageRemark
-  /** Before the release changed any job, no instance of the service worked; or at least one was failing. */
+  /** The service was down or kept crashing when the release began, and has not recovered without its update. */
   40: optional bool wasDown
+  /** At least one instance was failing then. */
   41: optional bool wasFailing
   /** It could not go back in its turn, and gets one more attempt after the other jobs. */
   42: optional bool isPostponed
+  /** Its tag has moved, and the release has taken the new image. */
+  43: optional bool hasMovedTag
+  /** While the release waits for the watch of the job's new version: for how much longer. It is not stored. */
+  44: optional i64 watchLeftMs
+  /** With watchLeftMs: the job has routes, so visitors get that version. */
+  45: optional bool hasVisitors
 }
 
 struct ReleaseFailure {
@@ -116,7 +123,8 @@ struct ReleaseFailure {
   /** Of the task whose output explains it. */
   4: optional TaskExit taskExit
   5: bool isAbort
-  /** The release has come to all jobs, and was not rolled back: `job` was down before the release, and still is. */
+  /** The release has come to all jobs, and was not rolled back: `job` was down before the release, and still is. With
+   * isAbort, it is a revert that a later release has passed. */
   12: optional bool isDeployed
 }
 
@@ -148,6 +156,8 @@ struct Release {
   16: optional string waitingFor
   /** The job whose canaries wait for promoteJobUpdate. */
   17: optional JobKey awaitsPromotion
+  /** If the wait may not end by itself: the subcommand of `aurora` that ends it, without the application's key. */
+  18: optional string remedy
 }
 
 enum ReleaseOrigin {

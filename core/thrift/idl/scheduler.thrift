@@ -870,6 +870,16 @@ enum ServiceOutcome {
   FAILS = 2
 }
 
+/** It decides for how long JobStatusResult.outcome watches the instances. */
+enum WaitCause {
+  /** Tasks or their data were replaced. Each instance must last the whole watch. */
+  REPLACEMENT = 0,
+  /** The job was created or started. It is watched for what its file states, or else for 5 seconds, and must not fail. */
+  START = 1,
+  /** Anything else, such as scaling. The instances are watched for at most 5 seconds. */
+  OTHER = 2
+}
+
 /** A client waits for a job, and asks whether it should go on. */
 struct JobWait {
   /** For how long it has been waiting. Time before that does not count against the job. */
@@ -880,6 +890,10 @@ struct JobWait {
   3: optional bool asksOutcome
   /** The outcome takes this in place of a longer watch of the job, and awaits no check after the watch. */
   4: optional i32 mostWatchMs
+  /** What the caller has done to the service. */
+  5: optional WaitCause cause
+  /** Each instance must last the whole update.watch, whatever the cause is. */
+  6: optional bool fullWatch
 }
 
 struct RestartSettings {
@@ -895,6 +909,9 @@ struct RestartSettings {
   5: optional bool evenIfBlocked
   /** For how long the caller will wait. The restart does without update.surge if that could take longer. */
   6: optional i64 timeoutMs
+  /** In an application, only the first instance gets watchMs, and the others need only to start well. It is the
+   * default if watchMs is unset. */
+  7: optional bool watchesOnce
 }
 
 enum RestartState {

@@ -107,7 +107,7 @@ struct IdleJob {
   6: optional api.JobConfiguration stopped
 }
 
-/** Which tasks of an update must pass the whole watch. The others get a short one. */
+/** Which tasks of an update must pass the whole watch. The others need only to start well. */
 enum ReleaseWatch {
   /** All, and the update is no part of a release. */
   NO_RELEASE = 0,
@@ -164,6 +164,8 @@ struct JobRecord {
   31: optional bool scaledToZero
   /** Of its last update. */
   32: optional ReleaseWatch releaseWatch
+  /** The size that a user has chosen without a file, and that a revert keeps. -1: none. 0: release 0.11 has not said. */
+  33: optional i32 chosenInstances
 }
 
 struct SaveJobRecord {
@@ -356,6 +358,8 @@ struct StoredRelease {
   3: i32 predecessor
   /** Its author may deploy every job of the role, and so take requests from another environment. */
   15: optional bool deploysWholeRole
+  /** Its services and cron jobs have the configs and the images of its predecessor. */
+  16: optional bool equalsPredecessor
 }
 
 struct ApplicationMember {

@@ -20,6 +20,11 @@ static const char reaper_script[] = "for file in $(grep -lsxzF -e \"$1\" /proc/[
                                     "  kill -s KILL -- \"-$pid\" \"$pid\"\n"
                                     "done\n";
 
+enum {
+    EARLY_INTERVAL_MS = 250, /* between two checks until the first pass */
+    EARLY_MS = 60 * 1000,    /* for which that lasts beyond the grace period */
+};
+
 struct health {
     struct health_config config;
     struct probe *probe; /* NULL: each check is a process */
@@ -46,6 +51,9 @@ struct health {
     uint64_t begun_at;
     bool has_passed; /* once */
     uint32_t failures;
+    uint64_t due_at;          /* of the next regular check */
+    bool is_early;            /* the check in progress comes before that, and leaves no trace unless it passes */
+    int64_t asked, answering; /* the request that is open, and the one after which the last check began; 0: none */
     void (*closed)(void *arg);
 };
 
@@ -135,6 +143,7 @@ struct health *health_start(const struct health_config *c)
     uv_timer_init(c->loop, &h->timer);
     h->timer.data = h->process.data = h;
     h->begun_at = uv_now(c->loop);
+    h->due_at = h->begun_at + h->delay_ms;
     uv_timer_start(&h->timer, on_timer, h->delay_ms, 0);
     return h;
 }
@@ -143,6 +152,7 @@ struct health *health_start(const struct health_config *c)
 
 static void log_cause(struct health *h, const char *why)
 {
+    if (h->is_early) return;
     executor_log(h->config.sandbox, "health_checker.cpp:283", "%s failed: %s", buf_cstr(&h->name), why);
 }
 
@@ -170,10 +180,26 @@ static void log_failure(struct health *h, int status)
     buf_release(&why);
 }
 
+static void log_status(struct health *h, int status)
+{
+    if (h->is_early) return;
+    executor_log(h->config.sandbox, "checker_process.cpp:985", "%s returned: %d", buf_cstr(&h->name), status);
+}
+
+static int open_output(const struct health *h)
+{
+    return h->is_early ? -1 : executor_log_open(h->config.sandbox);
+}
+
+/* Whether no check has passed yet, and the task has run for at most this long. */
+static bool is_starting(const struct health *h, uint64_t within_ms)
+{
+    return !h->has_passed && !h->config.has_passed && uv_now(h->config.loop) - h->begun_at <= within_ms;
+}
+
 static void on_failure(struct health *h)
 {
-    bool is_starting = !h->has_passed && !h->config.has_passed;
-    if (is_starting && uv_now(h->config.loop) - h->begun_at <= h->grace_ms) return;
+    if (h->is_early || is_starting(h, h->grace_ms)) return;
     h->failures++;
     h->config.on_result(false, h->failures > h->tolerated, h->config.arg);
 }
@@ -184,6 +210,11 @@ static void on_success(struct health *h)
     h->has_passed = true;
     h->failures = 0;
     if (news) h->config.on_result(true, false, h->config.arg);
+
+    int64_t request = h->answering;
+    if (!request || request != h->asked) return;
+    h->asked = h->answering = 0;
+    h->config.on_answer(request, h->config.arg);
 }
 
 /* ---------------- checks ---------------- */
@@ -201,6 +232,18 @@ static void on_timer_closed(uv_handle_t *handle)
     closed(arg);
 }
 
+/* Follows each check, after its result. */
+static void schedule_check(struct health *h)
+{
+    uint64_t now = uv_now(h->config.loop);
+    if (!h->is_early) h->due_at = now + h->interval_ms;
+
+    uint64_t wait_ms = h->due_at > now ? h->due_at - now : 0;
+    if (is_starting(h, h->grace_ms + EARLY_MS) && wait_ms > EARLY_INTERVAL_MS) wait_ms = EARLY_INTERVAL_MS;
+    if (h->answering != h->asked) wait_ms = 0;
+    uv_timer_start(&h->timer, on_timer, wait_ms, 0);
+}
+
 static void on_reaped(const struct child_result *result, void *arg)
 {
     struct health *h = arg;
@@ -209,14 +252,14 @@ static void on_reaped(const struct child_result *result, void *arg)
     if (h->closed)
         uv_close((uv_handle_t *)&h->timer, on_timer_closed);
     else
-        uv_timer_start(&h->timer, on_timer, h->interval_ms, 0);
+        schedule_check(h);
 }
 
 /* No check begins while the last one may still run in the container. */
 static void await_next_check(struct health *h, bool may_still_run)
 {
     if (!may_still_run || !h->engine) {
-        uv_timer_start(&h->timer, on_timer, h->interval_ms, 0);
+        schedule_check(h);
         return;
     }
     char *argv[] = { "/bin/sh", "-c", (char *)reaper_script, "reaper", (char *)buf_cstr(&h->variable), NULL };
@@ -257,7 +300,7 @@ static void on_exit_of(uv_process_t *p, int64_t status, int term_signal)
     kill_check(h);
     guard_remove(h->config.guard, p->pid);
     uv_timer_stop(&h->timer);
-    executor_log(h->config.sandbox, "checker_process.cpp:985", "%s returned: %d", buf_cstr(&h->name), (int)status);
+    log_status(h, (int)status);
     h->passed = status == 0 && term_signal == 0 && !h->timed_out;
     if (!h->passed && !h->closed) log_failure(h, (int)status);
     uv_close((uv_handle_t *)p, on_process_closed);
@@ -287,7 +330,7 @@ static void start_process(struct health *h)
     h->timed_out = h->passed = false;
 
     /* The output of a check command goes to the task's stderr. */
-    int fd = h->is_command ? executor_log_open(box) : -1;
+    int fd = h->is_command ? open_output(h) : -1;
     int ends[2];
     if (h->is_http && pipe2(ends, O_CLOEXEC | O_NONBLOCK) == 0) {
         h->report = ends[0];
@@ -312,7 +355,7 @@ static void start_process(struct health *h)
 static void end_probe(struct health *h, bool passed)
 {
     h->is_probing = false;
-    uv_timer_start(&h->timer, on_timer, h->interval_ms, 0);
+    schedule_check(h);
     (passed ? on_success : on_failure)(h);
 }
 
@@ -342,7 +385,7 @@ static void on_exec_end(enum exec_end end, int status, void *arg)
     if (end == EXEC_UNKNOWN) return;
 
     h->timed_out = end == EXEC_TIMED_OUT;
-    executor_log(h->config.sandbox, "checker_process.cpp:985", "%s returned: %d", buf_cstr(&h->name), status);
+    log_status(h, status);
     if (end == EXEC_EXITED && status == 0) {
         on_success(h);
         return;
@@ -363,7 +406,7 @@ static void start_exec(struct health *h)
                                                               .argv = &h->argv,
                                                               .variable = buf_cstr(&h->variable),
                                                               .sees_processes = h->sees_processes,
-                                                              .output_fd = executor_log_open(h->config.sandbox),
+                                                              .output_fd = open_output(h),
                                                               .on_end = on_exec_end,
                                                               .arg = h });
     if (h->timeout_ms) uv_timer_start(&h->timer, on_timer, h->timeout_ms, 0);
@@ -371,6 +414,14 @@ static void start_exec(struct health *h)
 
 static void begin_check(struct health *h)
 {
+    h->is_early = uv_now(h->config.loop) < h->due_at && h->answering == h->asked;
+    h->answering = h->asked;
+
+    /* The first pass has come after this check was scheduled. */
+    if (h->is_early && h->has_passed) {
+        schedule_check(h);
+        return;
+    }
     if (h->exec_in) {
         start_exec(h);
         return;
@@ -397,6 +448,13 @@ static void on_timer(uv_timer_t *timer)
     } else {
         begin_check(h);
     }
+}
+
+void health_request(struct health *h, int64_t request)
+{
+    h->asked = request;
+    bool is_idle = !h->is_probing && !h->checking && !h->exec && !h->reaper;
+    if (is_idle) uv_timer_start(&h->timer, on_timer, 0, 0);
 }
 
 void health_close(struct health *h, void (*cb)(void *arg))

@@ -47,6 +47,7 @@ void runner_start(struct runner *r);
 /* The functions of struct master_io. The master hears of the task later, from the loop. */
 void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info);
 void runner_kill(void *run, int64_t grace_ms);
+void runner_check(void *run, int64_t request);
 void runner_forget(void *run);
 void runner_release(struct runner *r, const struct task *t);
 /* Appends the answer to an agent's /monitor/statistics: what running tasks use. For the history, a server adds its

@@ -3,6 +3,7 @@
 #include "mesos/local/master/validate.h"
 
 #include "core/base/logline.h"
+#include "core/base/text.h"
 
 static void drop(const struct upid *from, const char *what, const char *why)
 {
@@ -95,6 +96,16 @@ static void call_kill(struct master *m, struct framework *f, const Mesos__Schedu
         task_kill(m, t, has_grace ? k->kill_policy->grace_period->nanoseconds / 1000000 : -1);
 }
 
+/* See mesos/check_requests.h. */
+static void call_message(struct master *m, struct framework *f, const Mesos__Scheduler__Call__Message *message)
+{
+    int64_t request;
+    struct task *t = task_known(f, message->executor_id->value);
+    struct str data = { (const char *)message->data.data, (uint32_t)message->data.len };
+    if (t && t->agent->state == AGENT_REGISTERED && text_parse_i64(data, &request) && request > 0)
+        task_check(m, t, request);
+}
+
 static void acknowledge(struct master *m, struct framework *f, const char *agent_id, const char *id,
                         const uint8_t uuid[16])
 {
@@ -151,6 +162,9 @@ static void call_framework(struct master *m, struct framework *f, const Mesos__S
         break;
     case MESOS__SCHEDULER__CALL__TYPE__RECONCILE:
         call_reconcile(m, f, c->reconcile);
+        break;
+    case MESOS__SCHEDULER__CALL__TYPE__MESSAGE:
+        call_message(m, f, c->message);
         break;
     default: /* there are no inverse offers, and Aurora makes no other call */
         break;

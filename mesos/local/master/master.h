@@ -34,6 +34,8 @@ struct master_io {
     void *(*run)(struct task *t, const Mesos__TaskInfo *info, void *arg);
     /* Ends the command, with SIGKILL only after the grace period. master_task_event() follows. */
     void (*kill)(void *run, int64_t grace_ms);
+    /* Checks the health of the command now. master_task_checked() follows when a check has passed. */
+    void (*check)(void *run, int64_t request);
     /* Ends the command at once. Its task no longer exists, so no event may follow. */
     void (*forget)(void *run);
     /* The agent no longer has the task, usually because its end has been acknowledged. May be NULL. */
@@ -163,6 +165,8 @@ void master_task_event(struct master *m, struct task *t, Mesos__TaskState state,
 /* A health check has changed what is known of a running task. With `kill`, its executor kills it for failing too often.
  */
 void master_task_health(struct master *m, struct task *t, bool healthy, bool kill, int64_t now_ms);
+/* A check has passed that began after master_io.check. */
+void master_task_checked(struct master *m, struct task *t, int64_t request, int64_t now_ms);
 /* A process of a running task has been killed for memory. Unlike Mesos, it tells the scheduler: by TASK_RUNNING with
  * REASON_CONTAINER_LIMITATION_MEMORY. The message may be NULL. */
 void master_task_memory_kill(struct master *m, struct task *t, const char *message, int64_t now_ms);

@@ -138,6 +138,7 @@ struct update {
     int reason; /* -1: none */
     char *message;
     enum health health;
+    int64_t check_request; /* that the pass answers; 0: none */
     double timestamp;
     struct update *next;
 };
@@ -298,6 +299,8 @@ struct task *master_add_task(struct master *m, struct framework *f, struct agent
 /* The agent starts to run or simulate the task. */
 void task_start(struct master *m, struct task *t, const Mesos__TaskInfo *info);
 void task_kill(struct master *m, struct task *t, int64_t grace_ms);
+/* Has the task checked now. If that passes, an update answers the request. */
+void task_check(struct master *m, struct task *t, int64_t request);
 /* The agent or the master forgets the task. The task is freed when both have. */
 void task_drop_agent_half(struct master *m, struct task *t);
 void task_drop_master_half(struct master *m, struct task *t);

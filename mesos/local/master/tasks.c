@@ -4,9 +4,11 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/json/write.h"
+#include "mesos/check_requests.h"
 #include "mesos/image_labels.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 bool task_state_terminal(Mesos__TaskState s)
@@ -284,6 +286,7 @@ struct status_parts {
     Mesos__ContainerStatus container;
     Mesos__Label label, *label_list;
     Mesos__Labels labels;
+    char check_request[24];
     Mesos__TaskStatus status;
     Mesos__Internal__StatusUpdate update;
     Mesos__Internal__StatusUpdateMessage message;
@@ -358,10 +361,13 @@ static void status_why(struct status_parts *p, Mesos__TaskStatus__Source source,
     p->status.message = (char *)message;
 }
 
-static void status_health(struct status_parts *p, enum health health)
+static void status_health(struct status_parts *p, enum health health, int64_t check_request)
 {
-    p->status.has_healthy = health != HEALTH_UNSET;
+    if (health == HEALTH_UNSET) return;
+    p->status.has_healthy = true;
     p->status.healthy = health == HEALTHY;
+    (void)snprintf(p->check_request, sizeof(p->check_request), "%lld", (long long)check_request);
+    status_label(p, LABEL_CHECK_REQUEST, p->check_request);
 }
 
 void master_update(struct master *m, struct framework *f, const struct master_update *u)
@@ -370,7 +376,7 @@ void master_update(struct master *m, struct framework *f, const struct master_up
     status_init(&p, f, u->task_id, u->state, (double)m->now_ms / 1000.0);
     status_agent(&p, u->agent_id, u->executor_id);
     status_why(&p, MESOS__TASK_STATUS__SOURCE__SOURCE_MASTER, u->reason, u->message);
-    status_health(&p, u->health);
+    status_health(&p, u->health, 0);
     if (u->container_of) status_container(&p, u->container_of);
     p.unreachable.nanoseconds = u->unreachable_ms * 1000000;
     if (u->unreachable_ms) p.status.unreachable_time = &p.unreachable;
@@ -390,7 +396,7 @@ static void forward(struct master *m, struct task *t, const struct update *u)
     status_init(&p, f, t->id, u->state, u->timestamp);
     status_agent(&p, t->agent->id, t->executor_id);
     status_why(&p, u->source, u->reason, u->message);
-    status_health(&p, u->health);
+    status_health(&p, u->health, u->check_request);
     status_container(&p, t);
     if (t->last_use.len && task_state_terminal(u->state)) status_label(&p, LABEL_LAST_USE, buf_cstr(&t->last_use));
     p.status.has_data = t->inspection.len > 0;
@@ -475,22 +481,26 @@ static void leave_executor(struct master *m, struct task *t)
         alarm_start(&m->timers, &e->exit, m->now_ms + LIMIT_LOCAL_EXECUTOR_LINGER_MS, executor_exited, e);
 }
 
-static void push_update(struct master *m, struct task *t, Mesos__TaskState state, Mesos__TaskStatus__Source source,
-                        int reason, const char *message, enum health health)
+/* Takes over the message. */
+static void queue_update(struct master *m, struct task *t, struct update update)
 {
     struct update *u = xcalloc(1, sizeof(*u));
+    *u = update;
     random_uuid(&m->rng, u->uuid);
-    u->state = state;
-    u->source = source;
-    u->reason = reason;
-    u->message = message ? xstrdup(message) : NULL;
-    u->health = health;
     u->timestamp = (double)m->now_ms / 1000.0;
-    t->run_state = state;
-    logline(LOG_DEBUG, "task", "id=%s state=%d agent=%s", t->id, (int)state, t->agent->id);
+    t->run_state = u->state;
+    logline(LOG_DEBUG, "task", "id=%s state=%d agent=%s", t->id, (int)u->state, t->agent->id);
     bool first = t->queue == NULL;
     LL_APPEND(t->queue, u);
     if (first) deliver(t, LIMIT_LOCAL_UPDATE_RETRY_MS);
+}
+
+static void push_update(struct master *m, struct task *t, Mesos__TaskState state, Mesos__TaskStatus__Source source,
+                        int reason, const char *message, enum health health)
+{
+    struct update u = { .state = state, .source = source, .reason = reason, .health = health };
+    u.message = message ? xstrdup(message) : NULL;
+    queue_update(m, t, u);
 }
 
 /* The state in which an agent reports a task that it could not start. */
@@ -558,6 +568,29 @@ void master_task_health(struct master *m, struct task *t, bool healthy, bool kil
     if (!kill) return;
     t->unhealthy = true;
     task_kill(m, t, -1);
+}
+
+void master_task_checked(struct master *m, struct task *t, int64_t request, int64_t now_ms)
+{
+    m->now_ms = now_ms;
+    if (!t->on_agent || t->run_state != MESOS__TASK_STATE__TASK_RUNNING || queue_full(t)) return;
+    queue_update(m, t,
+                 (struct update){ .state = MESOS__TASK_STATE__TASK_RUNNING,
+                                  .source = MESOS__TASK_STATUS__SOURCE__SOURCE_EXECUTOR,
+                                  .reason = MESOS__TASK_STATUS__REASON__REASON_TASK_HEALTH_CHECK_STATUS_UPDATED,
+                                  .health = HEALTHY,
+                                  .check_request = request });
+}
+
+void task_check(struct master *m, struct task *t, int64_t request)
+{
+    if (t->run) {
+        m->config.io.check(t->run, request);
+        return;
+    }
+
+    /* A simulated task has the health that it last reported. */
+    if (t->health == HEALTHY && !t->queue) master_task_checked(m, t, request, m->now_ms);
 }
 
 void master_task_memory_kill(struct master *m, struct task *t, const char *message, int64_t now_ms)

@@ -107,6 +107,7 @@ bool validate_call(const Mesos__Scheduler__Call *call, struct buf *err_text)
         NEEDS(ACCEPT_INVERSE_OFFERS, accept_inverse_offers);
         NEEDS(KILL, kill);
         NEEDS(RECONCILE, reconcile);
+        NEEDS(MESSAGE, message);
 #undef NEEDS
     case MESOS__SCHEDULER__CALL__TYPE__ACKNOWLEDGE:
         if (!call->acknowledge) return buf_fail(err_text, "Expecting 'acknowledge' to be present");

@@ -639,6 +639,7 @@ void mesos_effect(struct mesos_link *l, const struct effect *e)
         memcpy(v->uuid, e->ack.uuid, sizeof(v->uuid));
         break;
     case EFFECT_REVIVE:
+    case EFFECT_CHECK:
     case EFFECT_SECRETS:
     case EFFECT_CERTIFICATE:
     case EFFECT_OFFSITE:

@@ -157,6 +157,7 @@ static void receive(struct model *m, const struct effect *e)
     if (e->type == EFFECT_DECLINE) decline_offers(m, e);
     if (e->type == EFFECT_ACK) model_acknowledge(m, e->ack.task_id);
     if (e->type == EFFECT_REVIVE) revive(m);
+    if (e->type == EFFECT_CHECK) model_request_check(m, e->check.task_id, e->check.request);
     if (e->type == EFFECT_COORDINATOR) ask_coordinator(m, e);
     if (e->type == EFFECT_OFFSITE && m->hooks.offsite) m->hooks.offsite(m->observer, e->offsite);
     if (e->type != EFFECT_RECONCILE) return;

@@ -75,11 +75,13 @@ struct model_process {
     bool has_dependency; /* its check has unlimited failures, and fails while the dependency is away */
     int64_t grace_ms;    /* from a kill to SIGKILL */
     int64_t shutdown_ms; /* that it needs after a kill; 0: a random time up to model.max_kill_ms */
+    bool hangs;          /* none of its checks ends, although none has timed out yet */
 
     int state; /* RIG_STARTING and so on */
     bool is_alive, is_healthy;
-    bool is_acknowledged; /* the leader knows its present condition */
-    bool is_written_off;  /* the master has lost its agent, so the scheduler may have replaced it */
+    bool is_acknowledged;  /* the leader knows its present condition */
+    int64_t check_request; /* that it has yet to answer; 0: none */
+    bool is_written_off;   /* the master has lost its agent, so the scheduler may have replaced it */
     bool was_preempted, was_cut_short, was_drained_by_mesos;
 
     int64_t launched_ms, healthy_ms; /* healthy_ms: since when it has been running and healthy */
@@ -157,6 +159,7 @@ struct model {
     int tick_ms;
     int max_start_ms, max_kill_ms; /* a process starts, and exits after a kill, within these times */
     bool honours_revive;           /* in three of four seeds */
+    bool takes_check_requests;     /* as mesos-local does */
     bool is_healed;                /* every process works, whatever its behavior */
     int64_t dependency_back_ms;    /* it is away until then */
     bool may_refuse_growth;        /* drop_percent has been set */

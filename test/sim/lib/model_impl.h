@@ -27,6 +27,7 @@ struct model_process *model_add_process(struct model *m, int agent, struct str t
                                         uint32_t n_carves);
 void model_launch(struct model *m, int agent, struct str offer_id, const struct launch_task *launched);
 void model_kill(struct model *m, struct str task_id);
+void model_request_check(struct model *m, struct str task_id, int64_t request);
 void model_acknowledge(struct model *m, struct str task_id);
 void model_reconcile(struct model *m, struct str task_id);
 /* The master's word on a process whose agent it has lost. */

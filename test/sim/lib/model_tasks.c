@@ -58,7 +58,7 @@ int model_used_cpus(const struct model *m, int agent)
 
 /* ---------------- status updates ---------------- */
 
-static void report(struct model *m, const struct model_process *p, int source)
+static void report_answer(struct model *m, const struct model_process *p, int source, int64_t check_request)
 {
     if (!m->is_connected) return;
     struct status_update u = { .task_id = p->task_id,
@@ -69,9 +69,23 @@ static void report(struct model *m, const struct model_process *p, int source)
                                .reason = -1,
                                .timestamp_ms = -1 };
     if (p->state == RIG_RUNNING && p->has_check) u.health = p->is_healthy ? HEALTH_GOOD : HEALTH_BAD;
+    u.takes_check_requests = m->takes_check_requests && u.health != HEALTH_UNKNOWN;
+    u.check_request = check_request;
     if (p->was_drained_by_mesos) u.reason_name = STR("REASON_SLAVE_DRAINING");
     if (!p->is_alive && m->hooks.exit) m->hooks.exit(m->observer, p);
     rig_status_of(&m->rig, &u);
+}
+
+static void report(struct model *m, const struct model_process *p, int source)
+{
+    report_answer(m, p, source, 0);
+}
+
+void model_request_check(struct model *m, struct str task_id, int64_t request)
+{
+    assert(m->takes_check_requests);
+    struct model_process *p = find_task(m, task_id);
+    if (p) p->check_request = request;
 }
 
 static void report_as_master(struct model *m, struct str task_id, struct str agent_id, int state)
@@ -336,9 +350,14 @@ static void run_process(struct model *m, struct model_process *p)
 
     while (p->is_alive && p->is_acknowledged) {
         advance(m, p);
-        if (p->is_acknowledged) return;
+        if (p->is_acknowledged) break;
         report(m, p, FROM_EXECUTOR);
     }
+
+    int64_t request = p->check_request;
+    if (!request || !p->is_acknowledged || !model_serves(p) || p->hangs) return;
+    p->check_request = 0;
+    report_answer(m, p, FROM_EXECUTOR, request);
 }
 
 void model_run_processes(struct model *m)

@@ -340,11 +340,12 @@ static void list_down_services(struct command *c, const struct admission *m)
     for (uint32_t i = 0; i < m->found.n_jobs; i++) {
         const struct api_job_key *key = m->found.jobs[i].key;
         struct service_question q = { .job = key, .since_ms = c->s->wall_ms, .tolerated = INT32_MAX };
+        q.scope = service_scope_of_version(c->s, m->request->application, key, record_load(c->s, key, c->a)->release);
         if (service_judge(c->s, q).outcome == API_SERVICE_OUTCOME_WORKS) continue;
 
         /* A client that does not wait takes each of downJobs for a failure. */
         struct api_job_key copy = *(struct api_job_key *)thrift_clone(&api_job_key_desc, key, c->a);
-        if (job_was_down_lately(c->s, key) && (m->is_failing[i] || job_is_blocked(c->s, key)))
+        if (job_is_broken(c->s, key) && (m->is_failing[i] || job_is_blocked(c->s, key)))
             result->down_jobs[result->n_down_jobs++] = copy;
         else
             result->starting_jobs[result->n_starting_jobs++] = copy;

@@ -9,20 +9,20 @@
 #include "core/tasks/update_configs.h"
 #include "core/update/engine.h"
 
-bool backward_give_up(struct sched *s, struct execution *x, struct api_release_job *j)
+enum step_result backward_give_up(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, "could not be rolled back");
+    return job_finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, "could not be rolled back");
 }
 
-static bool succeed(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result succeed(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     /* A revert that goes on takes back only a job with data, whose part of the revert has thereby failed. */
-    if (!execution_is_turned_back(x))
-        return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED,
-                              "has returned to the version that it had; --keep-data-jobs leaves it there");
+    if (execution_direction(x) == DIRECTION_REVERT)
+        return job_finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
+                          "has returned to the version that it had; --keep-data-jobs leaves it there");
 
     const char *remark = job_runs_other_version(s, j->key) ? REMARK_RUN_CONTINUES : NULL;
-    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, remark);
+    return job_finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, remark);
 }
 
 static struct str rollback_message(struct sched *s, const struct execution *x)
@@ -63,7 +63,7 @@ static bool redeploy(struct sched *s, struct execution *x, struct api_release_jo
     if (c.response->response_code != API_RESPONSE_CODE_OK) return false;
 
     job_adopt_update(s, x, j, c.response);
-    execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
+    job_move(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
     return true;
 }
 
@@ -83,33 +83,33 @@ static bool may_resume(struct sched *s, const struct execution *x, const struct 
 }
 
 /* For a job that has not become available with its previous version. */
-static bool resume_or_give_up(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result resume_or_give_up(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (!may_resume(s, x, j)) return backward_give_up(s, x, j);
-    if (!execution_take_turn(s, x) || !execution_may_change(s, x, j)) return false;
+    if (!execution_take_turn(s, x) || !execution_may_change(s, x, j)) return STEP_WAITING;
 
     if (!redeploy(s, x, j, store_job_version(s->store, j->key, j->version), 0)) return backward_give_up(s, x, j);
     THRIFT_SET(j, is_resuming, true);
     j->version = record_load(s, j->key, &s->step.scratch)->release;
-    return false;
+    return STEP_WAITING;
 }
 
 /* ---------------- following ---------------- */
 
 /* Waits until a service that has its version works with it. */
-static bool follow_service(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result follow_service(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     struct service_verdict v = service_verdict_of(s, x, j);
     if (v.outcome == API_SERVICE_OUTCOME_FAILS) return resume_or_give_up(s, x, j);
-    if (v.outcome == API_SERVICE_OUTCOME_UNDECIDED) return execution_wait(s, x, j->key, v.why);
+    if (v.outcome == API_SERVICE_OUTCOME_UNDECIDED) return execution_wait_as(s, x, j->key, v.wait, v.why);
 
     const struct job *job = store_job(s->store, j->key);
     if (job && job->n_in[API_SCHEDULE_STATUS_PENDING])
-        return execution_wait(s, x, j->key, job_status_of(s, j)->summary);
+        return execution_wait(s, x, j->key, WAIT_FOR_START, job_status_of(s, j)->summary);
 
     if (!j->is_resuming) return succeed(s, x, j);
-    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT,
-                          "stays on this release, because its previous version has not started on its data");
+    return job_finish(s, x, j, API_RELEASE_JOB_STATE_KEPT,
+                      "stays on this release, because its previous version has not started on its data");
 }
 
 /* The state in which the job's update must end: ROLLED_BACK for the release's own update, and ROLLED_FORWARD for one
@@ -121,7 +121,7 @@ static enum api_job_update_status wanted_outcome(const struct sched *s, const st
     return API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
 }
 
-static bool follow_update(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result follow_update(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_job_update_details *d = job_update_of(s, j);
     enum api_job_update_status status = d ? d->update->summary->state->status : API_JOB_UPDATE_STATUS_ERROR;
@@ -131,47 +131,47 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
         return job_is_live(s, j->key) && job_has_data(s, j->key) ? follow_service(s, x, j) : succeed(s, x, j);
 
     bool has_failed = status == API_JOB_UPDATE_STATUS_FAILED || status == API_JOB_UPDATE_STATUS_ROLLED_BACK;
-    if (has_failed && !job_has_data(s, j->key) && order_postpone(s, x, j)) return false;
+    if (has_failed && !job_has_data(s, j->key) && order_postpone(s, x, j)) return STEP_WAITING;
     if (status == API_JOB_UPDATE_STATUS_FAILED) return resume_or_give_up(s, x, j);
     if (!update_in(status, UPDATES_ACTIVE)) return backward_give_up(s, x, j);
 
     /* Apply the job's deadline here, because the updater has none while it rolls back. */
     if (status == API_JOB_UPDATE_STATUS_ROLLING_BACK && job_status_of(s, j)->overdue.p)
         return backward_give_up(s, x, j);
-    return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
+    return execution_await_update(s, x, j->key);
 }
 
-static bool follow(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result follow(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (j->update_id.p) return follow_update(s, x, j);
-    if (long_command_of(s, j->key)) return execution_wait(s, x, j->key, STR("It is being changed."));
+    if (long_command_of(s, j->key)) return execution_wait(s, x, j->key, WAIT_FOR_START, STR("It is being changed."));
 
     /* A service that the release had stopped is back only when it is available. */
     bool was_started = j->action == API_RELEASE_ACTION_STOP || j->is_resuming;
     if (was_started && job_is_live(s, j->key) && !store_cron_job(s->store, j->key)) return follow_service(s, x, j);
-    return execution_await_stop(s, x, j->key) && succeed(s, x, j);
+    return execution_await_stop(s, x, j->key) == STEP_DONE ? succeed(s, x, j) : STEP_WAITING;
 }
 
 /* ---------------- beginning ---------------- */
 
 /* Stops a batch job that is still running. Its work cannot be undone. */
-static bool stop_run(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result stop_run(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (!long_command_of(s, j->key)) {
         if (!job_runs_batch(s, j->key) || (j->version && job_was_redeployed(s, j)))
-            return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
+            return job_finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
 
         /* Half a migration is worse than a whole one, so it is not stopped for the failure of a service. */
         const struct api_release_failure *failure = x->release->failure;
         if (!failure->is_abort && !job_key_eq(failure->job, j->key))
-            return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was left running");
+            return job_finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was left running");
         if (job_size(s, store_job(s->store, j->key))) job_kill(s, j->key, rollback_message(s, x), "release", 0);
     }
-    return execution_wait(s, x, j->key, STR("It is stopping."));
+    return execution_wait(s, x, j->key, WAIT_FOR_EXIT, STR("It is stopping."));
 }
 
 /* Stops a job that the release has started. */
-static bool retire(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result retire(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     struct command c = release_command(s, x->release->user);
     if (job_is_live(s, j->key)) job_retire(&c, j->key, rollback_message(s, x));
@@ -180,12 +180,12 @@ static bool retire(struct sched *s, struct execution *x, struct api_release_job 
     /* Only a job that was at zero has a previous version and no previous instances. */
     if (j->previous_version) record_scaled_to_zero(s, j->key);
     j->update_id = (struct str){ 0 };
-    execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
+    job_move(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
     return follow(s, x, j);
 }
 
 /* Stops a job whose kind the release has changed. From then on it is restored like one that the release has stopped. */
-static bool stop_for_other_kind(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result stop_for_other_kind(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     struct command c = release_command(s, x->release->user);
     job_retire(&c, j->key, rollback_message(s, x));
@@ -193,10 +193,10 @@ static bool stop_for_other_kind(struct sched *s, struct execution *x, struct api
 
     j->action = API_RELEASE_ACTION_STOP;
     x->is_changed = true;
-    return execution_wait(s, x, j->key, STR("It is stopping."));
+    return execution_wait(s, x, j->key, WAIT_FOR_EXIT, STR("It is stopping."));
 }
 
-static bool restore(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result restore(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     bool has_stayed_at_zero = !j->previous_instances && j->previous_version && j->action == API_RELEASE_ACTION_UPDATE;
     if (!j->previous_instances && !has_stayed_at_zero) return retire(s, x, j);
@@ -209,7 +209,7 @@ static bool restore(struct sched *s, struct execution *x, struct api_release_job
     const struct api_stored_job_version *own = store_job_version(s->store, j->key, j->version);
     bool keeps_size = own && own->job->instance_count == j->previous_instances;
     if (redeploy(s, x, j, previous, keeps_size ? 0 : j->previous_instances)) return follow(s, x, j);
-    return order_postpone(s, x, j) ? false : backward_give_up(s, x, j);
+    return order_postpone(s, x, j) ? STEP_WAITING : backward_give_up(s, x, j);
 }
 
 const char *backward_why_kept(struct sched *s, const struct execution *x, const struct api_release_job *j,
@@ -238,9 +238,9 @@ const char *backward_why_kept(struct sched *s, const struct execution *x, const 
     return NULL;
 }
 
-static bool begin(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result begin(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (!execution_take_turn(s, x)) return false;
+    if (!execution_take_turn(s, x)) return STEP_WAITING;
 
     /* Turn an active update back, instead of starting another one, unless its old config would get the new image. */
     const struct api_job_update_details *d = job_update_of(s, j);
@@ -249,19 +249,19 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     if (d && !needs_image && !update_turned_back(d))
         update_steer(s, d, API_JOB_UPDATE_STATUS_ROLLING_BACK, x->release->user, rollback_message(s, x));
     if (d && !needs_image && update_turned_back(d)) {
-        execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
+        job_move(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
         return follow(s, x, j);
     }
 
     const char *remark = backward_why_kept(s, x, j, d);
-    if (remark) return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, remark);
-    return execution_may_change(s, x, j) && restore(s, x, j);
+    if (remark) return job_finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, remark);
+    return execution_may_change(s, x, j) ? restore(s, x, j) : STEP_WAITING;
 }
 
-bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j)
+enum step_result backward_advance(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (j->action == API_RELEASE_ACTION_NONE)
-        return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "has not been changed");
+        return job_finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "has not been changed");
     if (j->action == API_RELEASE_ACTION_RUN) return stop_run(s, x, j);
     return j->state == API_RELEASE_JOB_STATE_ROLLING_BACK ? follow(s, x, j) : begin(s, x, j);
 }

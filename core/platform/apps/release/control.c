@@ -5,7 +5,6 @@
 #include "core/jobs/checks.h"
 #include "core/jobs/kept_paths.h"
 #include "core/record/images.h"
-#include "core/update/engine.h"
 
 bool release_has_consent(struct command *c, struct call_plan *plan, struct api_release draft,
                          const struct api_release_request *request)
@@ -222,23 +221,17 @@ static struct api_stored_release *draft_revert(struct command *c, const struct a
     return draft;
 }
 
-/* The active revert that the call only repeats; NULL: there is none. A call with an option replaces that revert. */
+/* The revert that the call only repeats; NULL: there is none. A call with an option replaces that revert. */
 static const struct api_release *find_same_revert(struct command *c, const struct api_stored_application *app,
                                                   int32_t target)
 {
     const struct api_revert_application_args *args = c->args;
-    const struct api_stored_release *active = release_find(c->s, app->key, app->active);
-    if (!active || args->even_if_blocked || args->keep_data_jobs) return NULL;
-    return active->info->reverts_to == target ? active->info : NULL;
-}
+    if (args->even_if_blocked || args->keep_data_jobs) return NULL;
 
-/* The version that an unfinished revert has given a job with data may never start, so nothing should return to that. */
-static void turn_data_jobs_back(struct command *c, const struct api_release *r, struct str reason)
-{
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        const struct api_job_update_details *d = job_has_data(c->s, j->key) ? job_update_of(c->s, j) : NULL;
-        if (d && !j->is_resuming) update_steer(c->s, d, API_JOB_UPDATE_STATUS_ROLLING_BACK, r->user, reason);
-    }
+    /* A queued revert is about to end the active release. */
+    const struct api_stored_release *r = release_find(c->s, app->key, app->queued);
+    if (!r || !r->info->reverts_to) r = release_find(c->s, app->key, app->active);
+    return r && r->info->reverts_to == target ? r->info : NULL;
 }
 
 void cmd_revert_application(struct command *c)
@@ -282,9 +275,13 @@ void cmd_revert_application(struct command *c)
     int32_t number = draft->info->number;
     release_enqueue(c->s, draft, &request);
     struct execution *x = execution_find(c->s, app->key);
-    struct str reason = arena_strf(c->a, "Release %d, a revert, has gone ahead of it.", number);
-    if (x && x->release->reverts_to) turn_data_jobs_back(c, x->release, reason);
-    if (x) execution_abandon(c->s, x, (struct api_release_failure){ .reason = reason, .is_abort = true });
+
+    /* It ends the active release as soon as its own checks have passed. */
+    const char *reason = x ? execution_end_for_revert(c->s, x) : NULL;
+    if (reason)
+        (void)operation_fail(c->s, &x->op, "%s", reason);
+    else if (x)
+        operation_wake(c->s, &x->op);
     execution_begin_next(c->s, app->key);
     release_respond_as(c, release_find(c->s, app->key, number)->info, API_RELEASE_ORIGIN_NEW);
 }

@@ -1,26 +1,13 @@
-/* The steps of a release, its beginning and its end. */
+/* The steps of a release, its beginning, and its continuation under a new leader. */
 #include "core/platform/apps/release/release_impl.h"
 
-#include "core/base/logline.h"
 #include "core/platform/apps/release/passwords.h"
-#include "core/replace/replace.h"
-#include "core/jobs/checks.h"
 #include "core/placement/volumes/transfer_tasks.h"
 #include "core/record/images.h"
-#include "core/platform/network/routes/routes.h"
 #include "core/store/operation_records.h"
-#include "core/store/update_status.h"
-#include "core/tasks/update_configs.h"
 #include "core/thrift/job_options.h"
-#include "core/update/engine.h"
 
 #include <assert.h>
-
-enum {
-    DETAILS_BYTES = 2048,
-    ABSENCE_MS = 20 * 1000, /* after which an instance with data that has no agent is taken to need a person */
-    IDLE_MS = 10 * 1000,    /* for which a release must be blocked or paused before it counts as only waiting */
-};
 
 static struct execution *execution_of(struct operation *op)
 {
@@ -86,276 +73,44 @@ static void return_turn(struct sched *s)
 
 bool execution_may_change(struct sched *s, struct execution *x, const struct api_release_job *j)
 {
-    const char *busy = job_why_busy(s, j->key);
+    /* The user of a revert has not agreed to the end of anything that would begin now. */
+    const struct api_release *queued = execution_direction(x) == DIRECTION_FORWARD ? execution_queued(s, x) : NULL;
+    const char *busy = queued && queued->reverts_to ? "A revert is about to end the release." : job_why_busy(s, j->key);
     if (!busy) return execution_has_lock(s, x);
 
+    /* A rollback or a revert that this release has passed goes on in the job. */
     return_turn(s);
-    return execution_wait(s, x, j->key, str_c(busy));
-}
-
-bool execution_mark(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
-                    const char *remark)
-{
-    if (!j->started_ms) j->started_ms = s->wall_ms;
-    j->state = state;
-    j->finished_ms = release_job_is_changing(j) ? 0 : s->wall_ms;
-    j->remark = arena_str(&x->op.arena, str_c(remark));
-    x->is_changed = true;
-    x->services_are_judged = false;
-    service_excuse(s, x, j);
-    execution_times(s, x, j)->blocked_ms = 0;
-    buf_reset(&x->op.message);
-    return !release_job_is_changing(j);
-}
-
-/* Whether an instance with data waits for an agent that is down or drained, or for a restore. */
-static bool data_is_absent(struct sched *s, const struct job *j)
-{
-    const struct task *t = j ? store_job_previous(j, NULL) : NULL;
-    if (!t || !status_in(t->status, ST(PENDING) | ST(PARTITIONED))) return false;
-    return task_age_ms(s, t) >= ABSENCE_MS && job_is_data_service(s, &j->key);
-}
-
-static bool is_idle(struct sched *s, const struct api_job_key *job)
-{
-    const struct job *j = store_job(s->store, job);
-    const struct api_job_update_details *d = j ? j->active_update : NULL;
-    if (d && update_in(d->update->summary->state->status, UPDATES_PAUSED)) return true;
-
-    /* An update may be watching one instance while another lacks room. */
-    bool may_be_watching = d && !update_is_stuck(s, j) && !gate_holdup(s, j->text) &&
-                           update_idle_ms(s, d) < d->update->instructions->settings->min_wait_in_instance_running_ms;
-    return (!may_be_watching && job_is_blocked(s, job)) || data_is_absent(s, j);
-}
-
-bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why)
-{
-    x->waits.all++;
-    x->waits.idle += is_idle(s, job);
-    if (!why.n) why = STR("Its update is in progress.");
-    return operation_wait(&x->op, "%.*s: %.*s", STR_ARG(job->name), STR_ARG(why));
-}
-
-bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job)
-{
-    if (!job_exists(s, job) || job_is_live(s, job)) return true;
-    return execution_wait(s, x, job, STR("It is stopping."));
-}
-
-/* The first job that is not done, or else the last. */
-static struct api_job_key *present_job(const struct api_release *r)
-{
-    for (uint32_t i = 0; i < r->n_jobs; i++)
-        if (r->jobs[i].state != API_RELEASE_JOB_STATE_DONE || i + 1 == r->n_jobs) return r->jobs[i].key;
-    return r->application;
-}
-
-void execution_fail(struct execution *x, struct api_release_failure failure)
-{
-    /* Roll a release back, but let a revert continue with its other jobs: the version that it replaces is known to be
-     * bad. */
-    struct api_release *r = x->release;
-    if (!r->reverts_to || failure.is_abort) r->state = API_RELEASE_STATE_ROLLING_BACK;
-    x->is_changed = true;
-    if (r->failure) return;
-
-    if (!failure.job) failure.job = present_job(r);
-    if (failure.details.p) failure.details = utf8_cut(failure.details, DETAILS_BYTES);
-    failure.has_is_abort = true;
-    r->failure = thrift_clone(&api_release_failure_desc, &failure, &x->op.arena);
-}
-
-/* ---------------- the end ---------------- */
-
-static void log_state(struct sched *s, const struct api_release *r)
-{
-    logline(LOG_INFO, "release-transition", "application=%s release=%d to=%s",
-            job_key_text(r->application, &s->step.scratch).p, r->number, tenum_name(&api_release_state_enum, r->state));
-}
-
-/* Whether a service or a cron job is left on a release that has not succeeded. */
-static bool has_left_changes(struct sched *s, const struct api_release *r)
-{
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        if (!release_job_is_change(j)) continue;
-        if (j->state == API_RELEASE_JOB_STATE_WAITING || j->state == API_RELEASE_JOB_STATE_ROLLED_BACK) continue;
-        if (j->state != API_RELEASE_JOB_STATE_KEPT || !job_is_database(s, j->key)) return true;
-    }
-    return false;
-}
-
-static bool has_failed_rollback(const struct api_release *r)
-{
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
-        if (j->state == API_RELEASE_JOB_STATE_FAILED && j->action != API_RELEASE_ACTION_RUN) return true;
-    return false;
-}
-
-/* Records the outcome with the versions that the release has made, so that `job revert` and `job start` avoid bad
- * ones. */
-static void mark_versions(struct sched *s, const struct api_release *r)
-{
-    /* The versions of a revert are those of a release that has succeeded. */
-    if (r->reverts_to) return;
-
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        if (!j->version || (r->failure && j->version == j->previous_version)) continue;
-
-        /* A job that stays for the sake of its data, or because it was down, may run with no other version. */
-        bool must_stay = j->state == API_RELEASE_JOB_STATE_KEPT && (j->was_down || job_has_data(s, j->key));
-        version_set_release_outcome(s, j->key, j->version, !release_is_deployed(r) && !must_stay);
-    }
-}
-
-static void conclude(struct sched *s, struct execution *x)
-{
-    struct api_release *r = x->release;
-    struct api_stored_application *app = application_load(s, r->application);
-    app->active = 0;
-    r->finished_ms = s->wall_ms;
-    if (!r->failure) {
-        r->state = API_RELEASE_STATE_SUCCEEDED;
-        app->current = r->number;
-        app->failed = 0;
-        app->is_mixed = false;
-    } else if (r->failure->is_abort) {
-        r->state = API_RELEASE_STATE_ABORTED;
-        if (has_failed_rollback(r)) app->failed = r->number;
-    } else {
-        r->state = API_RELEASE_STATE_FAILED;
-        app->failed = r->number;
-    }
-
-    if (r->failure && has_left_changes(s, r)) app->is_mixed = !release_is_deployed(r);
-
-    mark_versions(s, r);
-    release_follow_passwords(s, r);
-    x->is_changed = false;
-    release_save(s, x->stored);
-    application_save(s, app);
-    log_state(s, r);
-}
-
-static void leave_and_conclude(struct sched *s, struct execution *x, struct api_release_failure failure)
-{
-    execution_fail(x, failure);
-    for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
-        if (!release_job_is_changing(j)) continue;
-        if (j->action != API_RELEASE_ACTION_RUN) {
-            execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was being changed");
-        } else {
-            job_kill(s, j->key, STR("Its release has ended"), "release", 0);
-            execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
-        }
-    }
-    conclude(s, x);
-}
-
-void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure)
-{
-    leave_and_conclude(s, x, failure);
-    (void)operation_fail(s, &x->op, "%s", failure.reason.p);
-}
-
-/* ---------------- giving way ---------------- */
-
-static void abort_update(struct sched *s, const struct execution *x, const struct api_release_job *j, struct str reason)
-{
-    const struct api_job_update_details *d = job_update_of(s, j);
-    if (d) update_steer(s, d, API_JOB_UPDATE_STATUS_ABORTED, x->release->user, reason);
-}
-
-/* NULL: no release is queued. */
-static const struct api_release *find_queued(struct sched *s, const struct execution *x)
-{
-    const struct api_stored_application *app = application_find(s, x->release->application);
-    const struct api_stored_release *queued = app && app->queued ? release_find(s, app->key, app->queued) : NULL;
-    return queued ? queued->info : NULL;
-}
-
-/* Lets the queued release take the place of this one, which only waits. A release is rolled back first. A rollback or a
- * revert has nothing to return to, and ends. */
-static void give_way(struct sched *s, struct execution *x, int32_t successor)
-{
-    struct str reason = arena_strf(&s->step.scratch, "It could not go on, so release %d has replaced it.", successor);
-    struct api_release_failure failure = { .reason = reason, .is_abort = true };
-    x->idle_since_ms = 0;
-    if (!x->release->failure) x->release->replaced_by = successor;
-    if (!execution_goes_back(x)) {
-        execution_fail(x, failure);
-        operation_tick_within(&x->op, 1);
-        return;
-    }
-    for (uint32_t i = 0; i < x->release->n_jobs; i++) abort_update(s, x, &x->release->jobs[i], reason);
-    execution_abandon(s, x, failure);
-}
-
-/* An operation_kind.check. A rollback would only delay the recovery, so there is none. */
-static const char *end_for_recovery(struct sched *s, struct operation *op)
-{
-    struct execution *x = execution_of(op);
-    if (!op->claim.must_end) return NULL;
-
-    /* One that has begun only gives way, since its end would leave jobs on the version that has failed. */
-    if (execution_is_turned_back(x)) {
-        lock_drop(s, &op->claim);
-        op->claim.must_end = false;
-        return NULL;
-    }
-
-    struct str reason = STR("A restore, or the revert of another application, has ended it. Run the file again.");
-    for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
-        if (job_has_data(s, j->key)) abort_update(s, x, j, reason);
-    leave_and_conclude(s, x, (struct api_release_failure){ .reason = reason });
-    return reason.p;
-}
-
-/* Ends a run of a step that is not complete, and returns false. Notes whether the release only waits. */
-static bool review_waits(struct sched *s, struct execution *x)
-{
-    if (!x->waits.all || x->waits.idle < x->waits.all)
-        x->idle_since_ms = 0;
-    else if (!x->idle_since_ms)
-        x->idle_since_ms = s->mono_ms;
-
-    bool only_waits = x->idle_since_ms && s->mono_ms - x->idle_since_ms >= IDLE_MS;
-    const struct api_release *queued = only_waits ? find_queued(s, x) : NULL;
-    if (only_waits) lock_drop(s, &x->op.claim);
-    if (queued) give_way(s, x, queued->number);
-
-    /* A job that was blocked may go on by itself. */
-    if (!only_waits && x->op.claim.state == LOCK_ABSENT) (void)execution_has_lock(s, x);
+    if (job_has_released_update(s, j->key) && !job_is_blocked(s, j->key))
+        (void)execution_await_update(s, x, j->key);
+    else
+        (void)execution_wait(s, x, j->key, WAIT_FOR_TURN, str_c(busy));
     return false;
 }
 
 /* ---------------- the steps ---------------- */
 
 /* Work on data may have a database down, so a release judges its services only while it holds the lock. */
-static bool excuse_services(struct sched *s, struct execution *x)
+static enum step_result excuse_services(struct sched *s, struct execution *x)
 {
     for (uint32_t i = 0; i < x->release->n_jobs; i++) service_excuse(s, x, &x->release->jobs[i]);
-    return false;
+    return STEP_WAITING;
 }
 
-static void watch_services(struct sched *s, struct execution *x)
+/* While jobs are being changed. */
+static enum step_result watch_services(struct sched *s, struct execution *x)
 {
-    if (!execution_has_begun(x) || lock_holder_against(s, &x->op.claim))
-        (void)excuse_services(s, x);
-    else
-        (void)services_judge(s, x, ROUND_MEANWHILE);
+    if (!execution_has_begun(x) || lock_holder_against(s, &x->op.claim)) return excuse_services(s, x);
+    return services_judge(s, x, ROUND_MEANWHILE) == STEP_ENDED ? STEP_ENDED : STEP_WAITING;
 }
 
-/* Returns whether all jobs of the scope are finished. */
-static bool advance_jobs(struct sched *s, struct execution *x, enum order_scope scope)
+static enum step_result advance_jobs(struct sched *s, struct execution *x, enum order_scope scope)
 {
-    bool was_turned_back = execution_is_turned_back(x);
-    x->waits = (struct waits){ 0 };
-    bool is_complete = order_advance(s, x, scope);
-    if (!is_complete && !execution_is_turned_back(x)) watch_services(s, x);
-    if (!is_complete && execution_is_turned_back(x) == was_turned_back) return review_waits(s, x);
+    enum step_result result = order_advance(s, x, scope);
+    if (result == STEP_WAITING && execution_direction(x) != DIRECTION_ROLLBACK) result = watch_services(s, x);
+    if (result == STEP_WAITING) return execution_review_waits(s, x);
 
     x->idle_since_ms = 0;
-    return true;
+    return result;
 }
 
 static bool was_lost_since(const struct job *j, int64_t since_ms)
@@ -368,165 +123,175 @@ static bool was_lost_since(const struct job *j, int64_t since_ms)
 /* Whether a user has asked that this release, or the one behind it, go on even if it is blocked. */
 static bool is_pressed(struct sched *s, const struct execution *x)
 {
-    const struct api_release *queued = find_queued(s, x);
+    const struct api_release *queued = execution_queued(s, x);
     const struct api_release_request *request =
         request_find(s, x->release->application, queued ? queued->number : x->release->number);
     return request && request->n_jobs && request->jobs[0].even_if_blocked;
 }
 
-/* Two migrations must not overlap, even under different names. */
-static bool await_earlier_work(struct sched *s, struct operation *op)
+static enum step_result await_earlier_job(struct sched *s, struct execution *x, struct api_job_key *key)
 {
-    struct execution *x = execution_of(op);
+    /* Two migrations must not overlap, even under different names. */
+    if (job_runs_batch(s, key))
+        return execution_wait(s, x, key, WAIT_FOR_RUN,
+                              arena_strf(&s->step.scratch,
+                                         "Its earlier run has not ended ('aurora job kill %s' ends it).",
+                                         job_key_text(key, &s->step.scratch).p));
+
+    /* A migration need only work with the release before it. */
+    if (!is_pressed(s, x) && (job_has_lingering_task(s, key) || job_has_released_update(s, key)))
+        return execution_wait(s, x, key, WAIT_FOR_EXIT,
+                              STR("A task of an earlier release is still completing its work. 'aurora job run "
+                                  "--even-if-blocked' does not wait for it."));
+
+    /* Fail if a run was lost after this release was requested: it may still be running, and the release's author cannot
+     * have known. */
+    if (!was_lost_since(store_job(s->store, key), x->release->created_ms)) return STEP_DONE;
+    struct str reason = STR("Its earlier run was lost, so the outcome is unknown. It may still be running.");
+    execution_fail(x, (struct api_release_failure){ .job = key, .reason = reason });
+    return STEP_ENDED;
+}
+
+/* For a release with a batch job. */
+static enum step_result await_earlier_work(struct sched *s, struct execution *x)
+{
     const struct api_release *r = x->release;
     bool will_run_batch = false;
     for (uint32_t i = 0; i < r->n_jobs; i++) will_run_batch |= r->jobs[i].action == API_RELEASE_ACTION_RUN;
-    if (!will_run_batch || execution_has_begun(x) || execution_is_turned_back(x)) return true;
+    if (!will_run_batch) return STEP_DONE;
 
+    enum step_result result = STEP_DONE;
     const struct api_stored_application *app = application_load(s, r->application);
-    for (uint32_t i = 0; i < app->n_job_names; i++) {
+    for (uint32_t i = 0; i < app->n_job_names && result == STEP_DONE; i++) {
         struct api_job_key key = application_job(app, i);
-        if (job_runs_batch(s, &key))
-            return execution_wait(s, x, &key,
-                                  arena_strf(&s->step.scratch,
-                                             "Its earlier run has not ended ('aurora job kill %s' ends it).",
-                                             job_key_text(&key, &s->step.scratch).p));
-
-        /* A migration need only work with the release before it. */
-        if (!is_pressed(s, x) && job_has_lingering_task(s, &key))
-            return execution_wait(s, x, &key,
-                                  STR("A task of an earlier release is still completing its work. 'aurora job run "
-                                      "--even-if-blocked' does not wait for it."));
-
-        /* Fail if a run was lost after this release was requested: it may still be running, and the release's author
-         * cannot have known. */
-        if (!was_lost_since(store_job(s->store, &key), r->created_ms)) continue;
-        struct str reason = STR("Its earlier run was lost, so the outcome is unknown. It may still be running.");
-        execution_fail(x, (struct api_release_failure){ .job = &key, .reason = reason });
-        break;
+        result = await_earlier_job(s, x, &key);
     }
-    return true;
+    return result;
 }
 
-/* A missing secret of a job that will change ends the release before its first change. */
-static bool secrets_check(struct sched *s, struct execution *x)
+static enum step_result check_needs(struct sched *s, struct execution *x)
 {
-    const struct api_release *r = x->release;
-    for (; x->secrets.n_checked < r->n_jobs; x->secrets.n_checked++) {
-        const struct api_release_job *j = &r->jobs[x->secrets.n_checked];
-        const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
-        if (!wanted || wanted->even_if_blocked || j->state != API_RELEASE_JOB_STATE_WAITING) continue;
-        if (!execution_has_capacity(s, x)) return false;
-
-        /* A secret that an unchanged service has lost is a problem of its own, and must not block a fix. */
-        if (job_is_unchanged(s, wanted) && j->action != API_RELEASE_ACTION_UPDATE) continue;
-
-        struct str missing = routes_missing_secret(s, wanted->description->task_config, &s->step.scratch);
-        struct config *config = missing.p ? NULL : store_intern_config(s->store, wanted->description->task_config);
-        enum gate_verdict v = config ? gate_check_secrets(s, config, &x->secrets.ticket, &missing) : GATE_ALLOWS;
-        config_unref(config);
-        if (v == GATE_WAITS_FOR_ANSWER) {
-            operation_tick_within(&x->op, GATE_ANSWER_MS);
-            return operation_wait(&x->op, "Its secrets are being read.");
-        }
-        if (!missing.p) continue;
-
-        struct str reason = arena_strf(&s->step.scratch, "%.*s. No job was changed.", STR_ARG(missing));
-        execution_abandon(s, x, (struct api_release_failure){ .job = j->key, .reason = reason });
-        return false;
-    }
-    return true;
+    if (!x->preflight) x->preflight = preflight_new(s, x, x->release);
+    enum step_result result = preflight_run(s, x->preflight);
+    if (result == STEP_ENDED) execution_abandon(s, x, x->preflight->failure);
+    return result;
 }
 
-/* Nothing is changed before all secrets and images are there. */
-static bool check_needs(struct sched *s, struct operation *op)
+static enum step_result begin_passwords(struct sched *s, struct execution *x)
 {
-    struct execution *x = execution_of(op);
-    return execution_is_turned_back(x) || execution_has_begun(x) || (secrets_check(s, x) && images_check(s, x));
+    if (release_begin_passwords(s, x->stored, execution_request(s, x))) return STEP_DONE;
+    (void)operation_wait(&x->op, "The new leader is still reading the routes.");
+    return STEP_WAITING;
 }
 
-static bool begin_passwords(struct sched *s, struct operation *op)
+static enum step_result deploy_jobs(struct sched *s, struct execution *x)
 {
-    struct execution *x = execution_of(op);
-    if (execution_is_turned_back(x) || execution_has_begun(x)) return true;
-    return release_begin_passwords(s, x->stored, execution_request(s, x)) ||
-           operation_wait(op, "The new leader is still reading the routes.");
+    return advance_jobs(s, x, ORDER_DEPLOYMENTS);
 }
 
-static bool deploy_jobs(struct sched *s, struct operation *op)
+static enum step_result finish_jobs(struct sched *s, struct execution *x)
 {
-    struct execution *x = execution_of(op);
-    return execution_goes_back(x) || advance_jobs(s, x, ORDER_DEPLOYMENTS);
+    return advance_jobs(s, x, ORDER_EVERYTHING);
 }
 
-static bool confirm_services(struct sched *s, struct operation *op)
+static enum step_result confirm_services(struct sched *s, struct execution *x)
 {
-    struct execution *x = execution_of(op);
-    if (execution_is_turned_back(x)) return true;
     return execution_has_lock(s, x) ? services_judge(s, x, ROUND_FINAL) : excuse_services(s, x);
 }
 
-/* A release stops jobs only when its services work. A revert goes on in any case. */
-static bool confirm_before_stops(struct sched *s, struct operation *op)
+/* A queued release is the cure for whatever the verdict could find. */
+static enum step_result pass_to_follower(struct sched *s, struct execution *x)
 {
-    return execution_goes_back(execution_of(op)) || confirm_services(s, op);
+    int32_t follower = execution_follower(s, x);
+    if (!follower) return STEP_WAITING;
+    execution_be_passed(s, x, follower);
+    return STEP_DONE;
 }
 
-static bool finish_jobs(struct sched *s, struct operation *op)
+static enum step_result confirm_revert(struct sched *s, struct execution *x)
 {
-    struct execution *x = execution_of(op);
-    return execution_is_turned_back(x) || advance_jobs(s, x, ORDER_EVERYTHING);
+    bool has_job_in_progress = false;
+    for (uint32_t i = 0; i < x->release->n_jobs; i++)
+        has_job_in_progress |= release_job_is_changing(&x->release->jobs[i]);
+    if (!has_job_in_progress && confirm_services(s, x) == STEP_DONE) return STEP_DONE;
+    return pass_to_follower(s, x);
 }
 
-static bool roll_back(struct sched *s, struct operation *op)
+static enum step_result confirm_rollback(struct sched *s, struct execution *x)
 {
-    struct execution *x = execution_of(op);
-    return !execution_is_turned_back(x) || advance_jobs(s, x, ORDER_EVERYTHING);
+    if (pass_to_follower(s, x) == STEP_DONE) return STEP_DONE;
+
+    /* This watch gives way to everything, and goes on afterwards. */
+    struct lock_claim *claim = &x->op.claim;
+    lock_drop(s, claim);
+    claim->scope = LOCK_JOBS;
+    const struct lock_claim *other = lock_holder_against(s, claim);
+    if (!other || other->scope == LOCK_DUMP) return services_judge(s, x, ROUND_FINAL);
+    (void)operation_wait(&x->op, "It waits for the end of %s.", lock_explain(s, other).p);
+    return excuse_services(s, x);
 }
 
-static bool confirm_rollback(struct sched *s, struct operation *op)
+#define FORWARD (1u << DIRECTION_FORWARD)
+#define REVERT (1u << DIRECTION_REVERT)
+#define ROLLBACK (1u << DIRECTION_ROLLBACK)
+
+/* A release that turns back goes on with the next step of its new direction. A new leader runs all steps again, since
+ * each reads its progress from the stored release. The steps have no time limits, because the jobs have deadlines. */
+static const struct release_step {
+    enum step_result (*run)(struct sched *s, struct execution *x);
+    unsigned directions;
+    bool precedes_changes; /* it is left out once the release has come to a job */
+} release_steps[] = {
+    { await_earlier_work, FORWARD, true },       { check_needs, FORWARD | REVERT, true },
+    { begin_passwords, FORWARD | REVERT, true }, { deploy_jobs, FORWARD, false },
+    { confirm_services, FORWARD, false }, /* a release stops jobs only when its services work */
+    { finish_jobs, FORWARD | REVERT, false },    { confirm_services, FORWARD, false },
+    { confirm_revert, REVERT, false },           { finish_jobs, ROLLBACK, false },
+    { confirm_rollback, ROLLBACK, false },
+};
+
+static bool run_steps(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    if (!execution_is_turned_back(x)) return true;
-    const struct api_release *queued = find_queued(s, x);
-    if (!queued) {
-        /* This watch gives way to everything, and goes on afterwards. */
-        lock_drop(s, &op->claim);
-        op->claim.scope = LOCK_JOBS;
-        const struct lock_claim *other = lock_holder_against(s, &op->claim);
-        if (!other || other->scope == LOCK_DUMP) return services_judge(s, x, ROUND_FINAL);
-        (void)operation_wait(op, "It waits for the end of %s.", lock_explain(s, other).p);
-        return excuse_services(s, x);
+    for (; x->step < sizeof(release_steps) / sizeof(*release_steps); x->step++) {
+        const struct release_step *step = &release_steps[x->step];
+        enum direction direction = execution_direction(x);
+        if (!(step->directions & 1u << direction) || (step->precedes_changes && execution_has_begun(x))) continue;
+
+        x->waits = (struct waits){ 0 };
+        enum step_result result = step->run(s, x);
+        assert((result == STEP_ENDED) == (!operation_is_active(op) || execution_direction(x) != direction));
+        if (result == STEP_WAITING || !operation_is_active(op)) return false;
+        buf_reset(&op->message);
     }
-
-    /* A queued release is the cure for whatever the verdict could find. The user of an abort must learn of that. */
-    if (x->release->failure->is_abort) x->release->replaced_by = queued->number;
     return true;
+}
+
+/* A service that was broken before fails the release only now, and rolls nothing back. */
+static void note_late_failure(struct execution *x)
+{
+    struct api_release *r = x->release;
+    const struct api_release_job *halt = order_find_halt(x);
+    if (r->failure || (!x->down.job && !halt)) return;
+
+    struct api_release_failure failure = x->down;
+    if (!failure.job) failure.reason = STR("Its update has failed.");
+    if (halt)
+        r->jobs[halt - r->jobs].remark = STR("was not started after the failed update, nor was any later job");
+    else
+        THRIFT_SET(&failure, is_deployed, true);
+    release_note_failure(r, failure, &x->op.arena);
 }
 
 static bool finish(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    if (!x->release->failure && x->down.job) x->release->failure = &x->down;
-    conclude(s, x);
+    note_late_failure(x);
+    execution_conclude(s, x);
     return !x->release->failure || operation_fail(s, op, "the release has not succeeded");
 }
 
-/* A new leader runs all steps again, since each reads its progress from the stored release. The steps have no time
- * limits, because the jobs have deadlines. */
-static const struct operation_step steps[] = {
-    { .run = await_earlier_work },
-    { .run = check_needs },
-    { .run = begin_passwords },
-    { .run = deploy_jobs },
-    { .run = confirm_before_stops },
-    { .run = finish_jobs },
-    { .run = confirm_services },
-    { .run = roll_back },
-    { .run = confirm_rollback },
-    { .run = finish },
-    { .run = NULL },
-};
+static const struct operation_step steps[] = { { .run = run_steps }, { .run = finish }, { .run = NULL } };
 
 /* ---------------- the operation ---------------- */
 
@@ -556,6 +321,12 @@ static void on_end(struct sched *s, struct operation *op)
 {
     lock_drop(s, &op->claim);
     execution_begin_next(s, op->record.application);
+}
+
+static const char *end_for_recovery(struct sched *s, struct operation *op)
+{
+    const char *reason = execution_end_for_revert(s, execution_of(op));
+    return reason ? reason : execution_end_for_recovery(s, execution_of(op));
 }
 
 static bool pulls_for(struct sched *s, const struct operation *op, const struct task *t)
@@ -590,7 +361,6 @@ static struct execution *new_execution(const struct api_operation *record, const
 
 static struct execution *begin_operation(struct sched *s, const struct api_stored_release *stored)
 {
-
     struct api_operation record = { .id = operation_new_id(s), .application = stored->info->application };
     struct execution *x = new_execution(&record, stored);
     x->op.step = steps;
@@ -645,7 +415,7 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
     release_save(s, x->stored);
     execution_claim_lock(s, x);
     services_note_state(s, x);
-    log_state(s, r);
+    release_log_state(s, r);
 }
 
 /* ---------------- a new leader ---------------- */
@@ -656,7 +426,7 @@ static void repeat_lost_creations(struct sched *s, struct execution *x)
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
         if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS || j->action == API_RELEASE_ACTION_STOP) continue;
         if (!j->version && !job_was_redeployed(s, j) && !job_exists(s, j->key))
-            j->state = API_RELEASE_JOB_STATE_WAITING;
+            job_set_state(x, j, API_RELEASE_JOB_STATE_WAITING);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "core/platform/apps/release/release_impl.h"
 
 #include "core/jobs/kept_paths.h"
+#include "core/platform/apps/release/tags.h"
 #include "core/replace/surge.h"
 #include "core/record/images.h"
 #include "core/platform/network/routes/routes.h"
@@ -12,9 +13,7 @@
 #include "core/thrift/job_options.h"
 #include "core/update/engine.h"
 
-/* For which a new service is watched before the next job begins. The client uses the same time for a file without an
- * application. */
-enum { STARTUP_MS = 5000 };
+#include <assert.h>
 
 static void note_failure(struct sched *s, struct execution *x, const struct api_release_job *j, const char *reason,
                          struct str details)
@@ -24,34 +23,34 @@ static void note_failure(struct sched *s, struct execution *x, const struct api_
     execution_fail(x, failure);
 }
 
-static bool succeed(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result succeed(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     bool has_bad_run =
         x->release->reverts_to && j->action == API_RELEASE_ACTION_SCHEDULE && job_runs_other_version(s, j->key);
-    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_DONE, has_bad_run ? REMARK_RUN_CONTINUES : NULL);
+    return job_finish(s, x, j, API_RELEASE_JOB_STATE_DONE, has_bad_run ? REMARK_RUN_CONTINUES : NULL);
 }
 
-bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
-                  struct str details)
+enum step_result forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
+                              struct str details)
 {
     note_failure(s, x, j, reason, details);
 
     /* Only a revert marks the job as failed. In a release the job keeps its state, which tells the rollback what to
      * undo. */
-    if (x->release->reverts_to) execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, "was not restored");
-    return true;
+    if (execution_direction(x) != DIRECTION_REVERT) return STEP_ENDED;
+    return job_finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, "was not restored");
 }
 
 /* The first line of a failure has its cause. */
-static bool fail_with_cause(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
-                            struct str details)
+static enum step_result fail_with_cause(struct sched *s, struct execution *x, struct api_release_job *j,
+                                        const char *reason, struct str details)
 {
     return forward_fail(s, x, j, job_add_cause(s, j, reason), details);
 }
 
 /* The job has passed its validation, so the error concerns the cluster's state, and quotes nothing private. */
-static bool fail_for_rejection(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
-                               struct str error)
+static enum step_result fail_for_rejection(struct sched *s, struct execution *x, struct api_release_job *j,
+                                           const char *reason, struct str error)
 {
     struct str cause = utf8_cut(error, LIMIT_STATUS_MESSAGE_BYTES);
     return forward_fail(s, x, j, arena_textf(&s->step.scratch, "%s %.*s", reason, STR_ARG(cause)), error);
@@ -76,42 +75,6 @@ static struct str version_message(const struct api_release *r, struct arena *a)
     if (r->reverts_to) text = arena_strf(a, "%s, a revert to release %d", text.p, r->reverts_to);
     if (r->message.n) text = arena_strf(a, "%s: %.*s", text.p, STR_ARG(r->message));
     return arena_str(a, utf8_cut(text, LIMIT_AUDIT_MESSAGE));
-}
-
-/* The file of the newest release that has left the job with this version; NULL: there is none. */
-static const struct api_release_request *last_file_of(struct sched *s, const struct api_stored_application *app,
-                                                      const struct api_job_key *job, int32_t version)
-{
-    for (uint32_t i = app->n_releases; i-- > 0;) {
-        const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
-        const struct api_release_job *j = r && release_has_ended(r->info) ? release_job(r->info, job) : NULL;
-        if (!j || !j->started_ms || j->version > version) continue;
-        if (j->state == API_RELEASE_JOB_STATE_DONE || j->state == API_RELEASE_JOB_STATE_KEPT)
-            return request_find(s, app->key, app->releases[i]);
-    }
-    return NULL;
-}
-
-/* Whether `job scale` or --keep-instances has chosen the job's present size, and not a file. */
-static bool revert_keeps_size(struct sched *s, const struct execution *x, const struct api_release_job *j)
-{
-    struct job_versions all = store_job_versions(s->store, j->key);
-    if (!j->previous_instances || !all.n) return false;
-
-    /* Do not mistake the size that a failed or aborted update has left for a user's choice. */
-    const struct api_stored_job_version *failed = all.v[0]->info->has_failure ? all.v[0] : NULL;
-    int32_t version = failed ? failed->replaced : j->previous_version;
-    const struct api_release_request *last =
-        last_file_of(s, application_load(s, x->release->application), j->key, version);
-    if (execution_request(s, x)->keep_instances || (last && last->keep_instances)) return true;
-    if (failed && failed->replaced_instances != j->previous_instances) return false;
-
-    /* The version that a revert or a rollback makes has the size that it has kept, and not that of a file. */
-    const struct api_stored_job_version *present = store_job_version(s->store, j->key, version);
-    const struct api_deploy_request *in_file = request_job(last, j->key);
-    if (present && present->origin == API_VERSION_ORIGIN_REVERT && in_file)
-        return in_file->description->instance_count != j->previous_instances;
-    return present && present->job->instance_count != j->previous_instances;
 }
 
 /* Whether a revert must take the job's routes back. It takes them only from other jobs of the same application. */
@@ -153,7 +116,13 @@ static void submit_revert(struct command *c, const struct execution *x, const st
                                  .is_revert = true,
                                  .stays_at_zero = true,
                                  .even_if_blocked = wanted->even_if_blocked };
-    if (revert_keeps_size(c->s, x, j)) what.like = record_load(c->s, j->key, c->a);
+    const struct api_job_record *present = record_load(c->s, j->key, c->a);
+    what.job.instance_count = size_after_revert(c->s, execution_request(c->s, x), wanted->description);
+
+    /* A size that a user has chosen may have gaps. */
+    if (j->previous_instances && what.job.instance_count == present->chosen_instances &&
+        what.job.instance_count == present->instances)
+        what.like = present;
     deployment_of_version(c, what);
     if (c->response->result && may_take_routes(c->s, x, what.job.task_config)) routes_take(c, what.job.task_config);
 }
@@ -208,7 +177,7 @@ static void note_version(struct sched *s, struct execution *x, struct api_releas
 }
 
 /* Deploys the job, and records that in the release. Both are one transaction, so no leader begins a job twice. */
-static bool deploy(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result deploy(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
     if (!wanted) return forward_fail(s, x, j, "Its configuration is not stored.", (struct str){ 0 });
@@ -216,23 +185,24 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     /* The admission may have been long ago. */
     struct str awaited =
         x->release->reverts_to ? (struct str){ 0 } : kept_paths_awaited(s, wanted, s->mono_ms - KEPT_PATHS_LATELY_MS);
-    if (awaited.p) return execution_wait(s, x, j->key, arena_strf(&s->step.scratch, "%s.", awaited.p));
+    if (awaited.p) return execution_wait(s, x, j->key, WAIT_FOR_START, arena_strf(&s->step.scratch, "%s.", awaited.p));
 
     struct command c = release_command(s, x->release->user);
     c.deploys_whole_role = x->stored->deploys_whole_role;
     note_previous(s, x, j);
+    sizes_note_choice(s, x->release, execution_request(s, x), j->key);
     if (x->release->reverts_to)
         submit_revert(&c, x, j, wanted);
     else
         submit(&c, x, j, wanted);
     struct str error = deployment_error(c.response, c.a);
-    if (error.p && order_postpone(s, x, j)) return false;
+    if (error.p && order_postpone(s, x, j)) return STEP_WAITING;
     if (error.p) return fail_for_rejection(s, x, j, "It was rejected.", error);
 
     const struct api_apply_job_result *applied = c.response->result->apply_job_result;
     j->action = release_action_of(wanted->description, applied->action, applied->in_place);
     job_adopt_update(s, x, j, c.response);
-    execution_mark(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
+    job_move(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
     bool starts_job = !j->previous_instances && (!j->previous_version || j->action == API_RELEASE_ACTION_CREATE);
     member_join(s, x->release->application, j->key, starts_job ? x->release->number : 0);
 
@@ -240,12 +210,12 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     j->version = 0;
     if (!c.deferred) note_version(s, x, j);
 
-    if (applied->update || applied->action == API_DEPLOY_ACTION_CREATE) return false;
+    if (applied->update || applied->action == API_DEPLOY_ACTION_CREATE) return STEP_WAITING;
     return succeed(s, x, j);
 }
 
 /* Stops a job that the file lacks, or one that it turns from a service into a cron job or back. */
-static bool stop(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result stop(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (!job_is_live(s, j->key)) return succeed(s, x, j);
 
@@ -257,12 +227,13 @@ static bool stop(struct sched *s, struct execution *x, struct api_release_job *j
     /* Do not fail the release if the stop is rejected: a leftover job is no reason to undo a release that works. */
     struct str error = deployment_error(c.response, c.a);
     if (error.p && j->action == API_RELEASE_ACTION_STOP)
-        return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "could not be stopped");
+        return job_finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "could not be stopped");
     if (error.p) return fail_for_rejection(s, x, j, "It could not be stopped.", error);
 
     j->action = API_RELEASE_ACTION_STOP;
     j->version = 0;
-    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
+    job_move(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
+    return STEP_WAITING;
 }
 
 void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j)
@@ -279,28 +250,28 @@ void forward_interrupt(struct sched *s, const struct execution *x, const struct 
                  version_message(x->release, &s->step.scratch));
 }
 
-static bool begin(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result begin(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_release *r = x->release;
-    if (!execution_take_turn(s, x)) return false;
+    if (!execution_take_turn(s, x)) return STEP_WAITING;
 
     bool stops = j->action == API_RELEASE_ACTION_STOP;
     if (member_of_other(s, r->application, j->key)) {
         if (r->reverts_to || stops)
-            return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT,
-                                  "stays as it is, because another application has adopted it");
+            return job_finish(s, x, j, API_RELEASE_JOB_STATE_KEPT,
+                              "stays as it is, because another application has adopted it");
         if (!execution_request(s, x)->adopt)
             return forward_fail(s, x, j, "Another application has taken it.", (struct str){ 0 });
     }
 
     /* A release does not overwrite a later deployment, such as one under a leader that knows no releases. */
     if (!r->reverts_to && job_was_redeployed(s, j)) {
-        if (stops) return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, REMARK_CHANGED);
+        if (stops) return job_finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, REMARK_CHANGED);
         return forward_fail(s, x, j, "Another command has deployed it since the release began.", (struct str){ 0 });
     }
 
     forward_interrupt(s, x, j);
-    if (!execution_may_change(s, x, j)) return false;
+    if (!execution_may_change(s, x, j)) return STEP_WAITING;
 
     const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
     return stops || (wanted && job_changes_kind(s, wanted->description)) ? stop(s, x, j) : deploy(s, x, j);
@@ -326,7 +297,7 @@ static const char *describe_failed_update(struct sched *s, const struct api_rele
     return job_add_crash(s, j, text);
 }
 
-static bool follow_update(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result follow_update(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_job_update_details *d = job_update_of(s, j);
     if (!d) return forward_fail(s, x, j, "Its update is no longer stored.", (struct str){ 0 });
@@ -336,17 +307,17 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     if (status == API_JOB_UPDATE_STATUS_ABORTED)
         return forward_fail(s, x, j, "Its update was aborted.", why_update_failed(d));
 
-    if (update_in(status, UPDATES_ACTIVE) && !update_turned_back(d))
-        return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
+    if (update_in(status, UPDATES_ACTIVE) && !update_turned_back(d)) return execution_await_update(s, x, j->key);
 
     /* A service that was down before is no reason to undo the others. Its verdict decides. */
-    if (j->was_down && !x->release->reverts_to) {
-        if (update_in(status, UPDATES_ACTIVE)) return execution_wait(s, x, j->key, STR("Its update is rolling back."));
-        return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT,
-                              "was down before the release, and its update has failed");
+    if (j->was_down && execution_direction(x) == DIRECTION_FORWARD) {
+        if (update_in(status, UPDATES_ACTIVE))
+            return execution_wait(s, x, j->key, WAIT_FOR_START, STR("Its update is rolling back."));
+        return job_finish(s, x, j, API_RELEASE_JOB_STATE_KEPT,
+                          "was down before the release, and its update has failed");
     }
 
-    if (!job_has_data(s, j->key) && order_postpone(s, x, j)) return false;
+    if (!job_has_data(s, j->key) && order_postpone(s, x, j)) return STEP_WAITING;
 
     struct str cause = why_update_failed(d);
     const char *reason = describe_failed_update(s, j, cause);
@@ -359,12 +330,11 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     return backward_advance(s, x, j);
 }
 
-static bool await_instances(struct sched *s, struct execution *x, struct api_release_job *j,
-                            const struct api_job_status_result *status)
+static enum step_result await_instances(struct sched *s, struct execution *x, struct api_release_job *j,
+                                        enum wait_kind kind, const struct api_job_status_result *status)
 {
-    if (status->overdue.p)
-        return fail_with_cause(s, x, j, "It has made no progress within its deadline.", status->summary);
-    return execution_wait(s, x, j->key, status->summary);
+    if (status->overdue.p) return fail_with_cause(s, x, j, NO_PROGRESS, status->summary);
+    return execution_wait(s, x, j->key, kind, status->summary);
 }
 
 static const char *why_run_failed(const struct api_job_run *run, struct arena *a)
@@ -377,7 +347,7 @@ static const char *why_run_failed(const struct api_job_run *run, struct arena *a
     return e ? arena_textf(a, "It %s.", exit_words(e, a)) : "Its run has failed.";
 }
 
-static bool follow_run(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result follow_run(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     /* Find the oldest run with the release's version, since a user may have started a later one. */
     const struct api_job_status_result *status = job_status_of(s, j);
@@ -385,62 +355,71 @@ static bool follow_run(struct sched *s, struct execution *x, struct api_release_
     for (uint32_t i = 0; i < status->n_runs; i++)
         if (status->runs[i].version == j->version) run = status->runs[i];
 
-    if (run.state == API_JOB_STATE_RUNNING) return await_instances(s, x, j, status);
+    if (run.state == API_JOB_STATE_RUNNING) return await_instances(s, x, j, WAIT_FOR_RUN, status);
     if (run.state == API_JOB_STATE_SUCCEEDED) return succeed(s, x, j);
 
     const char *reason = why_run_failed(&run, &s->step.scratch);
     execution_fail(x,
                    (struct api_release_failure){ .job = j->key, .reason = str_c(reason), .task_exit = run.last_exit });
-    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, NULL);
+    job_move(s, x, j, API_RELEASE_JOB_STATE_FAILED, NULL);
+    return STEP_ENDED;
 }
 
-static bool follow_service(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result follow_service(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (!job_is_live(s, j->key)) return forward_fail(s, x, j, "Another command has stopped it.", (struct str){ 0 });
 
-    const struct api_job_status_result *status = job_status_of(s, j);
-    if (status->state == API_JOB_STATE_FAILING && !status->may_recover)
-        return fail_with_cause(s, x, j, "It has not stayed available.", status->summary);
-    if (status->state != API_JOB_STATE_RUNNING) return await_instances(s, x, j, status);
+    struct service_verdict v = service_verdict_of_new(s, x, j);
+    if (v.outcome == API_SERVICE_OUTCOME_WORKS) return succeed(s, x, j);
+    if (v.outcome == API_SERVICE_OUTCOME_FAILS && v.wait.kind == WAIT_FOR_EDGE)
+        return forward_fail(s, x, j, arena_textf(&s->step.scratch, "It does not work. %s", v.why.p), (struct str){ 0 });
+    if (v.outcome == API_SERVICE_OUTCOME_FAILS)
+        return fail_with_cause(s, x, j, "It has not stayed available.", job_status_of(s, j)->summary);
+    if (v.wait.kind == WAIT_FOR_START) return await_instances(s, x, j, v.wait.kind, job_status_of(s, j));
 
-    int64_t watch_ms = j->action == API_RELEASE_ACTION_CREATE ? status->watch_ms : 0;
-    if (watch_ms > STARTUP_MS && !execution_request(s, x)->full_watch) watch_ms = STARTUP_MS;
-    if (status->available < status->active) return execution_wait(s, x, j->key, status->summary);
-    if (status->steady_ms >= watch_ms) return succeed(s, x, j);
-
-    operation_tick_within(&x->op, watch_ms - status->steady_ms);
-    return execution_wait(s, x, j->key,
-                          arena_strf(&s->step.scratch, "It must stay available for %g s.", (double)watch_ms / 1000));
+    if (v.wait.watch_left_ms) operation_tick_within(&x->op, v.wait.watch_left_ms);
+    return execution_wait_as(s, x, j->key, v.wait, v.why);
 }
 
-static bool follow_stop(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result follow_stop(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (!execution_await_stop(s, x, j->key)) return false;
+    if (execution_await_stop(s, x, j->key) == STEP_WAITING) return STEP_WAITING;
     if (!request_job(execution_request(s, x), j->key)) return succeed(s, x, j);
 
     /* The job was stopped in order to change its kind. */
-    return execution_take_turn(s, x) && execution_may_change(s, x, j) && deploy(s, x, j);
+    return execution_take_turn(s, x) && execution_may_change(s, x, j) ? deploy(s, x, j) : STEP_WAITING;
 }
 
-static bool follow(struct sched *s, struct execution *x, struct api_release_job *j)
+static enum step_result follow(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (j->action == API_RELEASE_ACTION_STOP) return follow_stop(s, x, j);
     if (j->update_id.p) return follow_update(s, x, j);
 
     if (!j->version) {
-        if (long_command_of(s, j->key)) return execution_wait(s, x, j->key, STR("It is being created."));
+        if (long_command_of(s, j->key))
+            return execution_wait(s, x, j->key, WAIT_FOR_START, STR("It is being created."));
         if (!job_was_redeployed(s, j)) return forward_fail(s, x, j, "It could not be stored.", (struct str){ 0 });
         note_version(s, x, j);
     }
     return j->action == API_RELEASE_ACTION_RUN ? follow_run(s, x, j) : follow_service(s, x, j);
 }
 
-bool forward_advance(struct sched *s, struct execution *x, struct api_release_job *j)
+enum step_result forward_advance(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (j->state == API_RELEASE_JOB_STATE_WAITING) return begin(s, x, j);
-    if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS) return true;
+    assert(j->state == API_RELEASE_JOB_STATE_IN_PROGRESS);
+    if (s->connected) return follow(s, x, j);
 
     /* Judge nothing while Mesos is disconnected: a task that has crashed would seem to be available. */
-    if (!s->connected) return operation_wait(&x->op, NOT_CONNECTED);
-    return follow(s, x, j);
+    (void)operation_wait(&x->op, NOT_CONNECTED);
+    return STEP_WAITING;
+}
+
+bool forward_has_started_well(struct sched *s, struct execution *x, const struct api_release_job *j)
+{
+    if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS) return false;
+    if (!j->update_id.p) return execution_progress(s, x, j)->has_started_well;
+
+    const struct job *job = store_job(s->store, j->key);
+    return job && update_has_started_well(s, job);
 }

@@ -9,6 +9,7 @@
 #include "core/tasks/availability.h"
 #include "core/thrift/release_marks.h"
 #include "core/thrift/task_data.h"
+#include "core/update/engine.h"
 
 bool job_matches_request(struct sched *s, const struct api_job_configuration *job,
                          const struct api_deploy_request *wanted)
@@ -70,29 +71,11 @@ const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_
     return "was stopped before it had started";
 }
 
-static const struct api_health_check *task_health_check(struct sched *s, const struct api_task_config *task)
-{
-    return launch_command(launch_plan_make(task, &s->step.scratch))->health_check;
-}
-
-/* It asks about the earlier versions too, since the update may return to those. */
-static bool update_has_health_checks(struct sched *s, const struct api_job_update_details *d)
-{
-    const struct api_job_update_instructions *in = d->update->instructions;
-    for (uint32_t i = 0; i < in->n_initial_state; i++)
-        if (!task_health_check(s, in->initial_state[i].task)) return false;
-    return !in->desired_state || task_health_check(s, in->desired_state->task);
-}
-
 static enum api_release_watch choose_watch(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
     /* Each instance with data has files of its own, which the version may reject. */
     const struct api_release_request *request = request_find(s, x->release->application, x->release->number);
     if (job_has_data(s, j->key) || (request && request->full_watch)) return API_RELEASE_WATCH_EACH_TASK;
-
-    /* Without a health check, the watch is the only statement of how long a start takes. */
-    const struct api_job_update_details *d = job_update_of(s, j);
-    if (!d || !update_has_health_checks(s, d)) return API_RELEASE_WATCH_EACH_TASK;
 
     return execution_goes_back(x) ? API_RELEASE_WATCH_NO_TASK : API_RELEASE_WATCH_FIRST_TASK;
 }
@@ -106,6 +89,12 @@ void job_adopt_update(struct sched *s, struct execution *x, struct api_release_j
 
     j->update_id = arena_str(&x->op.arena, result->update->id);
     record_update_is_released(s, j->key, choose_watch(s, x, j));
+}
+
+void job_abort_update(struct sched *s, const struct execution *x, const struct api_release_job *j, struct str reason)
+{
+    const struct api_job_update_details *d = job_update_of(s, j);
+    if (d) update_steer(s, d, API_JOB_UPDATE_STATUS_ABORTED, x->release->user, reason);
 }
 
 const char *job_why_busy(struct sched *s, const struct api_job_key *key)

@@ -5,74 +5,107 @@
 #include "core/thrift/task_data.h"
 #include "core/update/engine.h"
 
+#include <assert.h>
+
 enum {
     START_MS = 30 * 1000, /* for which a database waits for the launch of another job's task */
 };
 
 /* Of a job, in the release's present direction. */
-enum progress { NOT_BEGUN, UNDER_WAY, FINISHED };
+enum stage { NOT_BEGUN, UNDER_WAY, FINISHED };
 
 /* A wave begins when the one before it has finished. Its jobs go in the order of the file. */
 enum wave {
-    WAVE_DATABASES,      /* on the way back */
-    WAVE_DATA,           /* the same for the other services with data */
-    WAVE_DEPLOYED,       /* one at a time, but together on the way back */
-    WAVE_LEAVERS,        /* the direction ends with these jobs stopped */
-    WAVE_POSTPONED,      /* order_postpone() */
-    WAVE_CALLED_LEAVERS, /* they have a port and no routes, so the versions that are being replaced may need them */
+    WAVE_DATABASES, /* on the way back */
+    WAVE_DATA,      /* the same for the other services with data */
+    WAVE_DEPLOYED,  /* one at a time, but together on the way back */
+    WAVE_LEAVERS,   /* the direction ends with these jobs stopped */
+    WAVE_POSTPONED, /* order_postpone() */
 };
 
 struct plan {
     struct sched *s;
     struct execution *x;
     struct api_release *r;
-    bool is_rollback;
+    enum direction direction;
     enum wave *waves; /* for each job */
 };
 
 /* ---------------- the jobs ---------------- */
 
-static enum progress progress_of(const struct plan *p, const struct api_release_job *j)
+const struct api_release_job *order_find_halt(const struct execution *x)
+{
+    if (execution_direction(x) != DIRECTION_FORWARD) return NULL;
+
+    bool has_failed_update = false;
+    for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
+        if (has_failed_update && j->action == API_RELEASE_ACTION_RUN && !j->started_ms) return j;
+        has_failed_update |= release_job_has_failed_update(j);
+    }
+    return NULL;
+}
+
+static enum stage stage_in_rollback(const struct api_release_job *j)
 {
     /* A job that the release is still stopping must wait for its turn to start again. */
-    if (p->is_rollback && j->action == API_RELEASE_ACTION_STOP && j->state == API_RELEASE_JOB_STATE_IN_PROGRESS)
-        return NOT_BEGUN;
+    if (j->action == API_RELEASE_ACTION_STOP && j->state == API_RELEASE_JOB_STATE_IN_PROGRESS) return NOT_BEGUN;
 
     if (release_job_is_changing(j)) return UNDER_WAY;
-    if (!p->is_rollback) return j->state == API_RELEASE_JOB_STATE_WAITING ? NOT_BEGUN : FINISHED;
     return j->state == API_RELEASE_JOB_STATE_DONE && release_job_is_change(j) ? NOT_BEGUN : FINISHED;
+}
+
+static enum stage stage_of(const struct plan *p, const struct api_release_job *j)
+{
+    if (p->direction == DIRECTION_ROLLBACK) return stage_in_rollback(j);
+    if (release_job_is_changing(j)) return UNDER_WAY;
+    if (j->state != API_RELEASE_JOB_STATE_WAITING) return FINISHED;
+
+    const struct api_release_job *halt = order_find_halt(p->x);
+    return halt && j >= halt ? FINISHED : NOT_BEGUN;
 }
 
 static bool is_leaver(const struct plan *p, const struct api_release_job *j)
 {
-    if (!p->is_rollback)
+    if (p->direction != DIRECTION_ROLLBACK)
         return j->action == API_RELEASE_ACTION_STOP && !request_job(execution_request(p->s, p->x), j->key);
     return !j->previous_instances &&
            (j->action == API_RELEASE_ACTION_CREATE || j->action == API_RELEASE_ACTION_SCHEDULE);
 }
 
+/* Whether a rollback lets the job finish its watch. A database whose new version has started may have converted its
+ * files, so the failure of another job does not take it back. */
+static bool finishes_watch(const struct plan *p, const struct api_release_job *j)
+{
+    if (p->direction != DIRECTION_ROLLBACK || j->state != API_RELEASE_JOB_STATE_IN_PROGRESS) return false;
+    if (p->r->failure->is_abort || job_key_eq(p->r->failure->job, j->key)) return false;
+    return job_is_database(p->s, j->key) && forward_has_started_well(p->s, p->x, j);
+}
+
 static enum wave wave_of(const struct plan *p, const struct api_release_job *j)
 {
     if (j->is_postponed) return WAVE_POSTPONED;
-    if (!is_leaver(p, j) && !execution_goes_back(p->x)) return WAVE_DEPLOYED;
+    if (is_leaver(p, j)) return WAVE_LEAVERS;
+    if (p->direction == DIRECTION_FORWARD) return WAVE_DEPLOYED;
 
     const struct api_task_config *task = job_config(p->s, j->key);
-    if (is_leaver(p, j))
-        return task && task_has_ports(task) && !task_has_routes(task) ? WAVE_CALLED_LEAVERS : WAVE_LEAVERS;
     if (!task_is_data_service(task)) return WAVE_DEPLOYED;
     return task_is_database(task) ? WAVE_DATABASES : WAVE_DATA;
 }
 
-/* Returns whether the job is finished. In a revert, a job with data may be on its way back by itself. */
-static bool advance(const struct plan *p, struct api_release_job *j)
+static enum step_result advance(const struct plan *p, struct api_release_job *j)
 {
-    if (progress_of(p, j) == FINISHED) return true;
-    if (progress_of(p, j) == UNDER_WAY && job_is_overdue(p->s, p->x, j)) {
-        const char *reason = job_add_cause(p->s, j, "It has made no progress within its deadline.");
-        if (!p->is_rollback) return forward_fail(p->s, p->x, j, reason, (struct str){ 0 });
-        if (j->state == API_RELEASE_JOB_STATE_ROLLING_BACK) return backward_give_up(p->s, p->x, j);
-    }
-    if (p->is_rollback || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK) return backward_advance(p->s, p->x, j);
+    if (stage_of(p, j) == FINISHED) return STEP_DONE;
+    execution_progress(p->s, p->x, j)->wait = 0;
+    if (finishes_watch(p, j) && forward_advance(p->s, p->x, j) == STEP_WAITING) return STEP_WAITING;
+
+    /* In a revert, a job with data may be on its way back by itself. */
+    bool is_returning = j->state == API_RELEASE_JOB_STATE_ROLLING_BACK;
+    bool is_overdue = stage_of(p, j) == UNDER_WAY && job_is_overdue(p->s, p->x, j);
+    if (is_overdue && p->direction != DIRECTION_ROLLBACK)
+        return forward_fail(p->s, p->x, j, job_add_cause(p->s, j, NO_PROGRESS), (struct str){ 0 });
+    if (is_overdue && is_returning) return backward_give_up(p->s, p->x, j);
+
+    if (p->direction == DIRECTION_ROLLBACK || is_returning) return backward_advance(p->s, p->x, j);
     return forward_advance(p->s, p->x, j);
 }
 
@@ -85,7 +118,8 @@ bool order_postpone(struct sched *s, struct execution *x, struct api_release_job
     if (!release_job_is_changing(j)) return true;
 
     /* Its next turn begins it again. */
-    j->state = execution_is_turned_back(x) ? API_RELEASE_JOB_STATE_IN_PROGRESS : API_RELEASE_JOB_STATE_WAITING;
+    bool is_revert = execution_direction(x) == DIRECTION_REVERT;
+    job_set_state(x, j, is_revert ? API_RELEASE_JOB_STATE_WAITING : API_RELEASE_JOB_STATE_IN_PROGRESS);
     j->update_id = (struct str){ 0 };
     j->newest_version = record_load(s, j->key, &s->step.scratch)->newest_release;
     return true;
@@ -98,7 +132,7 @@ static bool stop_blocker(const struct plan *p, const struct api_release_job *blo
 {
     struct leavers leavers = { .v = ARENA_ARRAY(&p->s->step.scratch, const struct api_job_key *, p->r->n_jobs) };
     for (const struct api_release_job *j = p->r->jobs; j < p->r->jobs + p->r->n_jobs; j++)
-        if (is_leaver(p, j) && progress_of(p, j) != FINISHED) leavers.v[leavers.n++] = j->key;
+        if (is_leaver(p, j) && stage_of(p, j) != FINISHED) leavers.v[leavers.n++] = j->key;
 
     const struct api_job_key *blocker = job_find_blocker(p->s, blocked->key, leavers);
     if (blocker) (void)advance(p, &p->r->jobs[release_job(p->r, blocker) - p->r->jobs]);
@@ -107,7 +141,7 @@ static bool stop_blocker(const struct plan *p, const struct api_release_job *blo
 
 static void make_room(const struct plan *p, struct api_release_job *j, enum wave wave)
 {
-    if (progress_of(p, j) != UNDER_WAY || !job_is_blocked(p->s, j->key) || stop_blocker(p, j)) return;
+    if (stage_of(p, j) != UNDER_WAY || !job_is_blocked(p->s, j->key) || stop_blocker(p, j)) return;
 
     /* The later jobs may free the room. The job keeps its task meanwhile, and must not stop while they start. */
     const struct api_job_update_details *d = job_update_of(p->s, j);
@@ -119,11 +153,18 @@ static void make_room(const struct plan *p, struct api_release_job *j, enum wave
 
 /* ---------------- whose turn it is ---------------- */
 
+/* Whether the job's turn would take a running job with data down. */
+static bool stops_data(const struct plan *p, const struct api_release_job *j)
+{
+    if (!job_is_data_service(p->s, j->key) || !job_is_live(p->s, j->key)) return false;
+    return job_will_change(p->s, j, execution_request(p->s, p->x));
+}
+
 /* Many services exit if they cannot connect at their start, as may those of a release that a revert has ended. */
 static bool awaits_starting_clients(const struct plan *p, const struct api_release_job *database)
 {
-    if (!p->r->reverts_to || !job_is_database(p->s, database->key) || !job_is_live(p->s, database->key)) return false;
-    if (!job_will_change(p->s, database, execution_request(p->s, p->x))) return false;
+    if (p->direction != DIRECTION_REVERT || !job_is_database(p->s, database->key) || !stops_data(p, database))
+        return false;
 
     for (const struct api_release_job *j = p->r->jobs; j < p->r->jobs + p->r->n_jobs; j++) {
         const struct job *job = j == database ? NULL : store_job(p->s->store, j->key);
@@ -134,99 +175,108 @@ static bool awaits_starting_clients(const struct plan *p, const struct api_relea
     return false;
 }
 
-/* Whether a job waits for an earlier service that is down, and may yet return. A batch job has only one attempt, and so
- * waits for each. Other jobs wait only for those with data. */
+/* Whether `j` waits for the earlier service `k` if that is down. */
+static bool needs_service(const struct plan *p, const struct api_release_job *j, const struct api_release_job *k)
+{
+    /* A batch job has only one attempt, and so waits for each. */
+    if (j->action == API_RELEASE_ACTION_RUN) return true;
+    if (!job_has_data(p->s, k->key)) return false;
+
+    /* The way back may be the cure for a job that it has not changed, so it first tries without that. */
+    return p->direction == DIRECTION_FORWARD || j->is_postponed || (k->started_ms && release_job_is_change(k));
+}
+
+/* Whether a job waits for an earlier service that is down, and may yet return. */
 static bool awaits_service(const struct plan *p, const struct api_release_job *j)
 {
     for (const struct api_release_job *k = p->r->jobs; k < p->r->jobs + p->r->n_jobs; k++) {
         enum wave own = p->waves[j - p->r->jobs], other = p->waves[k - p->r->jobs];
-        if (other > own || (other == own && k >= j) || progress_of(p, k) != FINISHED || is_leaver(p, j)) continue;
+        if (other > own || (other == own && k >= j) || stage_of(p, k) != FINISHED || is_leaver(p, j)) continue;
 
         const struct job *job = store_job(p->s->store, k->key);
-        if (!job || !job->record || !job_is_down(job, job->record)) continue;
-        if (j->action != API_RELEASE_ACTION_RUN && !job_has_data(p->s, k->key)) continue;
-        if (service_verdict_of(p->s, p->x, k).outcome != API_SERVICE_OUTCOME_UNDECIDED) continue;
+        if (!job || !job->record || !job_is_down(job, job->record) || !needs_service(p, j, k)) continue;
+        struct service_verdict v = service_verdict_of(p->s, p->x, k);
+        if (v.outcome != API_SERVICE_OUTCOME_UNDECIDED) continue;
 
-        (void)execution_wait(p->s, p->x, k->key, STR("It is not available yet."));
+        (void)execution_wait(p->s, p->x, k->key, v.wait.kind, STR("It is not available yet."));
         return true;
     }
     return false;
 }
 
-/* For a job that has not finished. On the way back, the version that is being replaced is bad, so jobs go together. */
+/* For a job that has not finished. */
 static bool holds_later_jobs(const struct plan *p, const struct api_release_job *j)
 {
-    if (job_is_data_service(p->s, j->key)) return true;
-    if (execution_goes_back(p->x)) return false;
-
-    const struct job *job = j->update_id.p ? store_job(p->s->store, j->key) : NULL;
-    return !job || !update_is_finishing(p->s, job);
+    /* On the way back, the version that is being replaced is bad, so only jobs with data go alone. */
+    if (p->direction != DIRECTION_FORWARD) return job_is_data_service(p->s, j->key);
+    return execution_request(p->s, p->x)->full_watch || !forward_has_started_well(p->s, p->x, j);
 }
 
-/* Whether the job may begin beside such an earlier one, which still has its extra instances. */
-static bool may_pass(const struct plan *p, const struct api_release_job *j)
+/* Whether the job may begin beside such an earlier one, which may still be watched, or have extra instances. */
+static bool may_overlap(const struct plan *p, const struct api_release_job *j)
 {
-    const struct api_deploy_request *wanted = request_job(execution_request(p->s, p->x), j->key);
-    return execution_goes_back(p->x) || (j->action != API_RELEASE_ACTION_RUN && job_has_room_now(p->s, wanted));
+    if (p->direction != DIRECTION_FORWARD) return true;
+
+    /* A batch job cannot be undone, and the outage of a job with data would fail the watches. */
+    if (j->action == API_RELEASE_ACTION_RUN || stops_data(p, j)) return false;
+    return job_has_room_now(p->s, request_job(execution_request(p->s, p->x), j->key));
 }
 
-/* Returns whether all its jobs have finished. */
-static bool advance_wave(const struct plan *p, enum wave wave)
+/* Whether the way back may leave the job to go on by itself, because a later release is waiting. */
+static bool may_be_passed(const struct plan *p, const struct api_release_job *j)
 {
-    bool is_complete = true;
+    if (p->direction == DIRECTION_FORWARD || stage_of(p, j) != UNDER_WAY || !execution_follower(p->s, p->x))
+        return false;
+
+    /* A job with data may need its other version again, and no release begins beside a batch job. */
+    if (j->action == API_RELEASE_ACTION_RUN || job_is_data_service(p->s, j->key)) return false;
+
+    unsigned wait = execution_progress(p->s, p->x, j)->wait;
+    return wait == WAIT_BIT(WATCH) || (wait == WAIT_BIT(EXIT) && (j->update_id.p || is_leaver(p, j)));
+}
+
+static enum step_result advance_wave(const struct plan *p, enum wave wave)
+{
+    enum step_result of_wave = STEP_DONE;
     for (struct api_release_job *j = p->r->jobs; j < p->r->jobs + p->r->n_jobs; j++) {
         if (p->waves[j - p->r->jobs] != wave) continue;
-        if (progress_of(p, j) == NOT_BEGUN && (awaits_service(p, j) || awaits_starting_clients(p, j))) return false;
-        if (progress_of(p, j) == NOT_BEGUN && !is_complete && !may_pass(p, j)) return false;
+        if (stage_of(p, j) == NOT_BEGUN) {
+            if (awaits_service(p, j) || awaits_starting_clients(p, j)) return STEP_WAITING;
+            if (of_wave == STEP_WAITING && !may_overlap(p, j)) return STEP_WAITING;
+        }
 
-        bool is_finished = advance(p, j);
-        if (execution_is_turned_back(p->x) != p->is_rollback) return false;
-        if (is_finished) continue;
+        enum step_result result = advance(p, j);
+        assert((result == STEP_ENDED) == (execution_direction(p->x) != p->direction));
+        if (result == STEP_ENDED) return STEP_ENDED;
+        if (result == STEP_DONE || may_be_passed(p, j)) continue;
 
         make_room(p, j, wave);
-        if (holds_later_jobs(p, j)) return false;
-        is_complete = false;
+        if (holds_later_jobs(p, j)) return STEP_WAITING;
+        of_wave = STEP_WAITING;
     }
-    return is_complete;
+    return of_wave;
 }
 
-/* A service that has not gone back may still call the jobs that its release has added. */
-static void keep_called_leavers(const struct plan *p)
+/* The version that is being left must not spread while its job waits for its turn. */
+static void interrupt(const struct plan *p, struct api_release_job *j, enum wave wave)
 {
-    const struct api_release_job *stayer = NULL;
-    for (const struct api_release_job *j = p->r->jobs; j < p->r->jobs + p->r->n_jobs; j++) {
-        bool stays = j->state == API_RELEASE_JOB_STATE_KEPT || j->state == API_RELEASE_JOB_STATE_FAILED;
-        if (!stays || !release_job_is_change(j) || is_leaver(p, j)) continue;
-        if (job_is_live(p->s, j->key) && !job_is_database(p->s, j->key)) stayer = j;
-    }
+    if (p->direction == DIRECTION_REVERT && !j->started_ms) forward_interrupt(p->s, p->x, j);
 
-    for (struct api_release_job *j = p->r->jobs; stayer && j < p->r->jobs + p->r->n_jobs; j++) {
-        if (p->waves[j - p->r->jobs] != WAVE_CALLED_LEAVERS) continue;
-        if (progress_of(p, j) == FINISHED || !job_is_live(p->s, j->key)) continue;
-        struct str remark =
-            arena_strf(&p->s->step.scratch, "stays, because job %.*s has not gone back, and may need it",
-                       STR_ARG(stayer->key->name));
-        execution_mark(p->s, p->x, j, API_RELEASE_JOB_STATE_KEPT, remark.p);
-    }
+    bool goes_forward = j->state == API_RELEASE_JOB_STATE_IN_PROGRESS && j->action != API_RELEASE_ACTION_STOP;
+    if (p->direction == DIRECTION_ROLLBACK && goes_forward && wave <= WAVE_DEPLOYED) (void)advance(p, j);
 }
 
-bool order_advance(struct sched *s, struct execution *x, enum order_scope scope)
+enum step_result order_advance(struct sched *s, struct execution *x, enum order_scope scope)
 {
     struct api_release *r = x->release;
-    struct plan p = { s, x, r, execution_is_turned_back(x), ARENA_ARRAY(&s->step.scratch, enum wave, r->n_jobs) };
-    for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        enum wave wave = p.waves[j - r->jobs] = wave_of(&p, j);
-
-        /* The version that is being left must not spread while its job waits for its turn. */
-        if (r->reverts_to && !j->started_ms) forward_interrupt(s, x, j);
-        bool goes_forward = j->state == API_RELEASE_JOB_STATE_IN_PROGRESS && j->action != API_RELEASE_ACTION_STOP;
-        if (p.is_rollback && goes_forward && wave <= WAVE_DEPLOYED) (void)advance(&p, j);
+    struct plan p = { s, x, r, execution_direction(x), ARENA_ARRAY(&s->step.scratch, enum wave, r->n_jobs) };
+    for (uint32_t i = 0; i < r->n_jobs; i++) {
+        p.waves[i] = wave_of(&p, &r->jobs[i]);
+        interrupt(&p, &r->jobs[i], p.waves[i]);
     }
 
-    enum wave last = scope == ORDER_DEPLOYMENTS ? WAVE_DEPLOYED : WAVE_CALLED_LEAVERS;
-    for (enum wave wave = WAVE_DATABASES; wave <= last; wave++) {
-        if (wave == WAVE_CALLED_LEAVERS && execution_goes_back(x)) keep_called_leavers(&p);
-        if (!advance_wave(&p, wave)) return false;
-    }
-    return true;
+    enum step_result result = STEP_DONE;
+    enum wave last = scope == ORDER_DEPLOYMENTS ? WAVE_DEPLOYED : WAVE_POSTPONED;
+    for (enum wave wave = WAVE_DATABASES; wave <= last && result == STEP_DONE; wave++) result = advance_wave(&p, wave);
+    return result;
 }

@@ -3,8 +3,12 @@
 #include "core/deploy/requests.h"
 #include "core/jobs/data_warnings.h"
 #include "core/launch/plan.h"
+#include "core/operation/migrations.h"
+#include "core/platform/apps/release/release_impl.h"
+#include "core/platform/apps/release/tags.h"
 #include "core/record/facts.h"
 #include "core/platform/network/routes/routes.h"
+#include "core/record/images.h"
 #include "core/store/secret_records.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/release_marks.h"
@@ -83,6 +87,21 @@ static void plan_missing_secrets(struct sched *s, struct call_plan *plan, const 
     }
 }
 
+/* A sentence on the size and the image that the job gets. */
+static const char *describe_shape(struct command *c, const struct release_outlook *o, const struct api_release_job *j,
+                                  const struct api_job_configuration *job)
+{
+    enum { SHOWN_ID_BYTES = sizeof("sha256:") - 1 + 12 };
+    int32_t n = o->draft->reverts_to ? size_after_revert(c->s, o->request, job) : job->instance_count;
+    const char *size =
+        task_is_per_agent(job->task_config) ? "one instance per agent" : command_count(c, (uint32_t)n, "instance");
+    struct str image = image_of_process(job->task_config, 0, c->a);
+    if (!image.p) return arena_textf(c->a, " It has %s.", size);
+    if (!j->image_id.n) return arena_textf(c->a, " It has %s of %.*s.", size, STR_ARG(image));
+    return arena_textf(c->a, " It has %s of %.*s (%.*s).", size, STR_ARG(image),
+                       STR_ARG(utf8_cut(j->image_id, SHOWN_ID_BYTES)));
+}
+
 static void plan_job(struct command *c, struct call_plan *plan, const struct release_outlook *o, uint32_t at)
 {
     const struct api_release_job *j = &o->draft->jobs[at];
@@ -96,16 +115,44 @@ static void plan_job(struct command *c, struct call_plan *plan, const struct rel
         return;
     }
 
+    const struct api_job_configuration *job = request_job(o->request, j->key)->description;
+    const char *shape = plan->is_shown ? describe_shape(c, o, j, job) : "";
     if (j->action == API_RELEASE_ACTION_RUN)
-        plan_add(plan, API_PLAN_STEP_KIND_START, "%s would run.", name);
+        plan_add(plan, API_PLAN_STEP_KIND_START, "%s would run.%s", name, shape);
     else if (j->action == API_RELEASE_ACTION_CREATE)
-        plan_add(plan, API_PLAN_STEP_KIND_START, "%s would start.", name);
+        plan_add(plan, API_PLAN_STEP_KIND_START, "%s would start.%s", name, shape);
     else
-        plan_add(plan, API_PLAN_STEP_KIND_CHANGE, "%s would change.", name);
+        plan_add(plan, API_PLAN_STEP_KIND_CHANGE, "%s would change.%s", name, shape);
+    if (plan->is_shown) plan_missing_secrets(c->s, plan, job->task_config);
+}
 
-    for (uint32_t i = 0; plan->is_shown && i < o->request->n_jobs; i++) {
-        const struct api_job_configuration *job = o->request->jobs[i].description;
-        if (job_key_eq(job->key, j->key)) plan_missing_secrets(c->s, plan, job->task_config);
+/* Says for each name of a changed job whether the release looks at its tag. A plan pulls nothing. */
+static void plan_tags(struct command *c, struct call_plan *plan, const struct release_outlook *o)
+{
+    const struct api_release_request *request = o->request;
+    const struct api_release_request *before = request_find(c->s, o->draft->application, o->draft->replaces);
+    for (uint32_t i = 0; i < request->n_jobs; i++) {
+        const struct api_task_config *task = request->jobs[i].description->task_config;
+        struct str name = image_name(task);
+        uint32_t first = 0;
+        while (!str_eq(image_name(request->jobs[first].description->task_config), name) && first < i) first++;
+        if (first < i || !image_is_for_docker(task) || image_name_is_exact(name)) continue;
+
+        /* A new name has no image to keep. */
+        struct tag_use use = tag_survey(c->s, request, before, name);
+        if (!use.is_due || !use.stored.id.n) continue;
+
+        enum tag_rule rule = use.stored.digest.n ? use.rule : use.rule_if_built;
+        bool is_taken = rule == TAG_TAKEN || (rule == TAG_TAKEN_IF_FORCED && request->force);
+        if (rule == TAG_IGNORED)
+            plan_note(
+                c, plan, API_PLAN_STEP_KIND_KEEP,
+                arena_strf(c->a, "The release keeps the image of %.*s, and does not look at its tag.", STR_ARG(name)));
+        else
+            plan_note(
+                c, plan, API_PLAN_STEP_KIND_CHANGE,
+                arena_strf(c->a, "The release looks at the tag %.*s. If that has moved, %s.", STR_ARG(name),
+                           is_taken ? "it takes the new image" : "it is refused, because a job with data has it"));
     }
 }
 
@@ -132,13 +179,7 @@ void plan_force(struct command *c, struct call_plan *plan, const struct force_no
 
 static void plan_killed_run(struct sched *s, struct call_plan *plan, const struct api_release_job *j)
 {
-    /* A run that is still waiting for an agent has done no work. */
-    const struct job *job = store_job(s->store, j->key);
-    if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS || !job) return;
-    if (job->n_tasks - job->n_terminal == job->n_in[API_SCHEDULE_STATUS_PENDING]) return;
-
-    plan_add(plan, API_PLAN_STEP_KIND_HARM, "The running batch job %.*s is killed, and may leave its work half done.",
-             STR_ARG(job->text));
+    if (j->state == API_RELEASE_JOB_STATE_IN_PROGRESS) migration_plan_kill(s, plan, j->key);
 }
 
 static void plan_active_release(struct command *c, struct call_plan *plan, const struct release_outlook *o)
@@ -164,6 +205,8 @@ static void plan_lock(struct command *c, struct call_plan *plan, const struct re
                                 .key = draft->application,
                                 .application = lock_application(draft->application),
                                 .since_ms = INT64_MAX };
+    lock_plan_harms(c->s, plan, &claim);
+
     const struct lock_claim *obstacle = lock_obstacle(c->s, &claim);
     if (!obstacle || job_key_eq(obstacle->key, draft->application)) return;
 
@@ -177,6 +220,7 @@ static void plan_lock(struct command *c, struct call_plan *plan, const struct re
 void plan_release(struct command *c, struct call_plan *plan, const struct release_outlook *o)
 {
     for (uint32_t i = 0; plan_is_needed(plan) && i < o->draft->n_jobs; i++) plan_job(c, plan, o, i);
+    if (plan->is_shown && !o->draft->reverts_to) plan_tags(c, plan, o);
     if (o->active) plan_active_release(c, plan, o);
     if (o->queued) {
         command_note(c, arena_textf(c->a, "This %s release %d, which has not begun.",

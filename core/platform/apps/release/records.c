@@ -42,7 +42,7 @@ const struct api_stored_release *release_find(struct sched *s, const struct api_
     if (info->number != number || (info->failure && !is_complete(info->failure->job))) return NULL;
 
     for (uint32_t i = 0; i < info->n_jobs; i++)
-        if (!is_complete(info->jobs[i].key)) return NULL;
+        if (!is_complete(info->jobs[i].key) || (unsigned)info->jobs[i].state >= RELEASE_JOB_STATES) return NULL;
     return r->release;
 }
 
@@ -192,6 +192,8 @@ int32_t application_revert_target(struct sched *s, const struct api_stored_appli
         *ret_why = "the newest release has not succeeded";
     else if (newest->info->reverts_to)
         *ret_why = "the newest release is a revert";
+    else if (newest->equals_predecessor)
+        *ret_why = "the newest release has the configs and the images of the one before it";
     else if (!release_find(s, app->key, newest->predecessor))
         *ret_why = "no single release ran before the newest";
     else

@@ -95,36 +95,41 @@ static inline bool release_job_is_change(const struct api_release_job *j)
     return j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN;
 }
 
-/* ---------------- execution.c ---------------- */
+/* Whether the update of a service that was broken before has failed, and the release has gone on. */
+static inline bool release_job_has_failed_update(const struct api_release_job *j)
+{
+    return j->was_down && j->state == API_RELEASE_JOB_STATE_KEPT && j->update_id.p;
+}
+
+/* ---------------- the active release ---------------- */
 
 #define NOT_CONNECTED "The scheduler is not connected to Mesos."
+#define NO_PROGRESS "It has made no progress within its deadline."
 
-/* What an agent has said of a name or a reference. */
-struct image_answer {
-    struct str image;
-    enum pull_mode mode;
-    struct pull_result result;
-    const struct image_answer *next;
+enum { RELEASE_JOB_STATES = API_RELEASE_JOB_STATE_KEPT + 1 };
+
+enum direction {
+    DIRECTION_FORWARD,
+    DIRECTION_REVERT,
+    DIRECTION_ROLLBACK, /* of a release that has failed or was aborted */
+    DIRECTIONS
 };
 
-/* The state of images_check(). */
-struct image_check {
-    uint32_t n_checked; /* jobs */
-    const struct image_answer *answers;
-    const struct image_use *uses;
+/* Of a step of the release, or of the work on one job. */
+enum step_result {
+    STEP_DONE,
+    STEP_WAITING, /* it must be run again */
+    STEP_ENDED,   /* the release goes no further in this direction: it has turned back, or has ended */
 };
 
-/* The state of secrets_check(). */
-struct secret_check {
-    uint32_t n_checked; /* jobs */
-    uint64_t ticket;    /* of gate_check_secrets() */
-};
-
-/* A new leader begins them again. */
-struct service_times {
-    int64_t since_ms;     /* from when its failures count, on the wall clock */
-    int64_t undecided_ms; /* since when it has been waiting for its verdict, on the monotonic clock; 0: it is not */
-    int64_t blocked_ms;   /* the same for job_is_blocked() */
+/* What is known of a job in its present state. A new leader begins it again. */
+struct job_progress {
+    int64_t since_ms;      /* from when its failures count, on the wall clock */
+    int64_t undecided_ms;  /* since when it has been waiting for its verdict, on the monotonic clock; 0: it is not */
+    int64_t blocked_ms;    /* the same for job_is_blocked() */
+    int64_t watch_ends_ms; /* on the monotonic clock; 0: the release is not waiting for its watch */
+    unsigned wait;         /* the WAIT_BIT() of its latest wait; 0: none */
+    bool has_started_well; /* of a new service that is being watched */
 };
 
 enum round_kind {
@@ -140,8 +145,9 @@ struct round {
     int64_t next_ms; /* on the monotonic clock */
 };
 
-/* What the jobs of a release have waited for in one run of its steps. */
+/* What the jobs of a release have waited for in one run of a step. */
 struct waits {
+    unsigned kinds; /* WAIT_BIT()s */
     uint32_t all;
     uint32_t idle; /* for room, or for a person: canaries, or a job with data whose agent is down or drained */
 };
@@ -152,17 +158,33 @@ struct execution {
     struct api_stored_release *stored; /* the working copy, in op.arena */
     struct api_release *release;       /* stored->info */
     bool is_changed;                   /* the copy must be stored in this step */
+    uint32_t step;                     /* in the table of execution.c */
     struct round round;
     bool services_are_judged;        /* the last round has left none undecided */
-    struct service_times *times;     /* for each job; may be NULL */
+    struct job_progress *progress;   /* for each job; may be NULL */
     struct api_release_failure down; /* for a service that was down before, and still is; job NULL: there is none */
-    struct image_check images;
-    struct secret_check secrets;
-    uint64_t wait;         /* a hash of what it waits for */
-    int64_t wait_since_ms; /* on the monotonic clock */
+    struct preflight *preflight;     /* may be NULL */
+    struct preflight *revert;        /* that of a revert which is queued behind it; may be NULL */
+    struct str remedy;               /* op.claim.remedy, in op.arena */
+    uint64_t wait;                   /* a hash of what it waits for */
+    int64_t wait_since_ms;           /* on the monotonic clock */
     struct waits waits;
     int64_t idle_since_ms; /* since when all waits are blocked or paused, on the monotonic clock; 0: they are not */
 };
+
+static inline enum direction execution_direction(const struct execution *x)
+{
+    if (x->release->reverts_to) return DIRECTION_REVERT;
+    return x->release->state == API_RELEASE_STATE_ROLLING_BACK ? DIRECTION_ROLLBACK : DIRECTION_FORWARD;
+}
+
+/* Whether it restores an earlier release. */
+static inline bool execution_goes_back(const struct execution *x)
+{
+    return execution_direction(x) != DIRECTION_FORWARD;
+}
+
+/* ---------------- execution.c ---------------- */
 
 /* NULL: the application has no active release. */
 struct execution *execution_find(const struct sched *s, const struct api_job_key *application);
@@ -173,11 +195,6 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
 /* Appends the application's running jobs that the release stops. */
 void release_add_stops(struct sched *s, struct api_release *r, const struct api_release_request *request,
                        struct arena *a);
-/* Records the failure unless there is an earlier one, and turns the release back. failure.job defaults to the job in
- * progress. */
-void execution_fail(struct execution *x, struct api_release_failure failure);
-/* Ends the release now, without a rollback. Its batch job is stopped. */
-void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure);
 /* Claims this scheduler step for one job, to keep steps short. Returns false, and schedules another step, if it is
  * claimed already. */
 bool execution_take_turn(struct sched *s, struct execution *x);
@@ -185,26 +202,57 @@ bool execution_take_turn(struct sched *s, struct execution *x);
 bool execution_has_capacity(struct sched *s, struct execution *x);
 /* Follows that claim: whether the job is free, and the release has the lock. If not, it says what it waits for. */
 bool execution_may_change(struct sched *s, struct execution *x, const struct api_release_job *j);
-/* Returns whether the job is finished now. */
-bool execution_mark(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
-                    const char *remark);
-/* Says what the job waits for. Returns false. */
-bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why);
 /* Whether it has come to any job. */
 bool execution_has_begun(const struct execution *x);
-/* Returns false while the tasks of a stopped job terminate. */
-bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job);
 
-static inline bool execution_is_turned_back(const struct execution *x)
-{
-    return x->release->state == API_RELEASE_STATE_ROLLING_BACK;
-}
+/* ---------------- moves.c ---------------- */
 
-/* Whether it restores an earlier release, as a rollback or a revert. */
-static inline bool execution_goes_back(const struct execution *x)
-{
-    return execution_is_turned_back(x) || x->release->reverts_to;
-}
+/* Gives the job a state that the table allows, and a remark, which may be NULL. */
+void job_move(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
+              const char *remark);
+/* The same for a state in which the direction is finished with the job. Returns STEP_DONE. */
+enum step_result job_finish(struct sched *s, struct execution *x, struct api_release_job *j,
+                            enum api_release_job_state state, const char *remark);
+/* Only the state, for a job that is begun again. */
+void job_set_state(struct execution *x, struct api_release_job *j, enum api_release_job_state state);
+struct job_progress *execution_progress(struct sched *s, struct execution *x, const struct api_release_job *j);
+
+/* ---------------- waits.c ---------------- */
+
+/* These say what the job waits for, and return STEP_WAITING. */
+enum step_result execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job,
+                                enum wait_kind kind, struct str why);
+enum step_result execution_wait_as(struct sched *s, struct execution *x, const struct api_job_key *job,
+                                   struct wait_state wait, struct str why);
+enum step_result execution_await_update(struct sched *s, struct execution *x, const struct api_job_key *job);
+/* Waits while the tasks of a stopped job terminate. */
+enum step_result execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job);
+/* Follows a run of the jobs that has left some waiting. A release that is idle lets the lock go, and is replaced. */
+enum step_result execution_review_waits(struct sched *s, struct execution *x);
+/* Release.remedy; NULL: the wait ends by itself. */
+const char *execution_remedy(const struct execution *x, struct arena *a);
+/* The release or the revert that waits behind it; NULL: none. */
+const struct api_release *execution_queued(struct sched *s, const struct execution *x);
+/* Its number, if it is no revert; otherwise 0. */
+int32_t execution_follower(struct sched *s, const struct execution *x);
+
+/* ---------------- ending.c ---------------- */
+
+/* Records the failure unless there is an earlier one. failure.job defaults to the job in progress. */
+void release_note_failure(struct api_release *r, struct api_release_failure failure, struct arena *a);
+/* The same, and turns a release back. A revert goes on. */
+void execution_fail(struct execution *x, struct api_release_failure failure);
+/* Ends the release now, without a rollback. Its batch job is stopped. */
+void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure);
+/* For the way back, which is about to end without its verdict: the jobs in progress go on by themselves. */
+void execution_be_passed(struct sched *s, struct execution *x, int32_t follower);
+/* Stores the outcome. No job may be in progress. */
+void execution_conclude(struct sched *s, struct execution *x);
+/* Each concludes the release if a recovery demands that, and then returns why its operation must fail; otherwise NULL.
+ * The first is for a queued revert of the application, and the second for one that needs the lock, or for a restore. */
+const char *execution_end_for_revert(struct sched *s, struct execution *x);
+const char *execution_end_for_recovery(struct sched *s, struct execution *x);
+void release_log_state(struct sched *s, const struct api_release *r);
 
 /* control.c: adds the steps of a draft, and settles the plan. */
 bool release_has_consent(struct command *c, struct call_plan *plan, struct api_release draft,
@@ -225,26 +273,58 @@ bool job_is_overdue(struct sched *s, struct execution *x, const struct api_relea
 void report_wait_for_lock(struct sched *s, const struct lock_claim *c, const struct lock_claim *obstacle);
 void execution_report_wait(struct sched *s, struct execution *x);
 
-/* ---------------- images.c ---------------- */
+/* ---------------- preflight.c, images.c ---------------- */
 
-/* The step that fetches the images of a release or a revert, and notes them with its jobs. It may end the release. */
-bool images_check(struct sched *s, struct execution *x);
+/* The checks before a release's first change. */
+struct preflight {
+    struct execution *host; /* that of the release, or the one behind which a revert waits. It has the memory. */
+    struct api_release *release;
+    int64_t since_ms;                       /* earlier pulls do not count, on the monotonic clock */
+    uint32_t n_with_secrets, n_with_images; /* jobs that have been checked */
+    uint64_t ticket;                        /* of gate_check_secrets() */
+    const struct image_answer *answers;
+    const struct known_tag *tags;
+    struct api_release_failure failure; /* with STEP_ENDED, in the step's scratch memory */
+};
+
+struct preflight *preflight_new(struct sched *s, struct execution *host, struct api_release *r);
+enum step_result preflight_run(struct sched *s, struct preflight *f);
+/* Runs the checks of the revert that is queued behind the release. If one fails, so does the revert. */
+enum step_result preflight_of_revert(struct sched *s, struct execution *x, const struct api_release *revert);
+const struct api_release_request *preflight_request(struct sched *s, const struct preflight *f);
+/* Sets f->failure, and returns STEP_ENDED. */
+enum step_result preflight_refuse(struct sched *s, struct preflight *f, const struct api_release_job *j,
+                                  const char *reason, struct str details);
+
+/* Fetches the job's image, and notes it with the job. */
+enum step_result images_check(struct sched *s, struct preflight *f, struct api_release_job *j);
 /* An operation_kind.pulls_for. */
 bool images_pull_for(struct sched *s, const struct execution *x, const struct task *t);
-bool task_always_pulls(struct sched *s, const struct api_task_config *task);
 /* Whether the release has noted another image for the job than it has now. */
 bool job_gets_other_image(struct sched *s, const struct api_release_job *j);
 
+/* ---------------- sizes.c ---------------- */
+
+/* Before the release changes the job: stores whether a user has chosen its size. */
+void sizes_note_choice(struct sched *s, const struct api_release *r, const struct api_release_request *request,
+                       const struct api_job_key *job);
+/* At the end of a release: a size that its file has replaced is no longer chosen. */
+void sizes_forget_replaced(struct sched *s, const struct api_release *r);
+int32_t size_after_revert(struct sched *s, const struct api_release_request *revert,
+                          const struct api_job_configuration *target);
+
 /* ---------------- services.c ---------------- */
 
-/* Judges the services that the release is not changing, and fails it for one that does not work. Returns whether that
- * has happened, or all have their verdict. */
-bool services_judge(struct sched *s, struct execution *x, enum round_kind kind);
-/* Notes which services are down or failing, until the release has changed anything. */
+/* Judges the services that the release is not changing, and fails it for one that does not work. */
+enum step_result services_judge(struct sched *s, struct execution *x, enum round_kind kind);
+/* Notes which services are broken or failing before the release's first change, and which recover. */
 void services_note_state(struct sched *s, struct execution *x);
-struct service_times *execution_times(struct sched *s, struct execution *x, const struct api_release_job *j);
-/* The verdict on one job. */
+/* The verdict on one job, and that on a service which the release has just created. */
 struct service_verdict service_verdict_of(struct sched *s, struct execution *x, const struct api_release_job *j);
+struct service_verdict service_verdict_of_new(struct sched *s, struct execution *x, const struct api_release_job *j);
+/* Which tasks must last the watch, if the job has this version. None must if the application's release has had it. */
+enum watch_scope service_scope_of_version(struct sched *s, const struct api_job_key *application,
+                                          const struct api_job_key *job, int32_t version);
 /* The job's failures up to now do not count. */
 void service_excuse(struct sched *s, struct execution *x, const struct api_release_job *j);
 
@@ -254,30 +334,33 @@ enum order_scope {
     ORDER_DEPLOYMENTS, /* a job that will be stopped goes only if its room is needed */
     ORDER_EVERYTHING,
 };
-/* Advances every job whose turn it is, in the release's present direction. Returns whether all of the scope are
- * finished. */
-bool order_advance(struct sched *s, struct execution *x, enum order_scope scope);
+/* Advances every job whose turn it is, in the release's present direction. */
+enum step_result order_advance(struct sched *s, struct execution *x, enum order_scope scope);
 /* For a job that cannot go back now. Returns true if it gets another attempt, after the other jobs. */
 bool order_postpone(struct sched *s, struct execution *x, struct api_release_job *j);
+/* No batch job starts after a failed update, nor does any job after it. Returns that batch job; NULL: there is none. */
+const struct api_release_job *order_find_halt(const struct execution *x);
 
 /* ---------------- forward.c, backward.c ---------------- */
 
 #define REMARK_CHANGED "stays as it is, because another command has changed it"
 #define REMARK_RUN_CONTINUES "has its earlier version, but a run that began before continues"
 
-/* Each advances the job as far as it can now, and returns whether the release is finished with it. */
-bool forward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
-bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
+/* Each advances the job as far as it can now. */
+enum step_result forward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
+enum step_result backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
+/* Whether the job is in progress, no old task of it serves, and the new ones have started well. */
+bool forward_has_started_well(struct sched *s, struct execution *x, const struct api_release_job *j);
 /* Why the job is not rolled back; NULL: it is. `d` is its update, which has ended, or NULL. */
 const char *backward_why_kept(struct sched *s, const struct execution *x, const struct api_release_job *j,
                               const struct api_job_update_details *d);
-/* Records that the job cannot return. Returns true. */
-bool backward_give_up(struct sched *s, struct execution *x, struct api_release_job *j);
+/* Records that the job cannot return. */
+enum step_result backward_give_up(struct sched *s, struct execution *x, struct api_release_job *j);
 /* Aborts the active update of a job that a revert will come to, unless that takes a job with data back. */
 void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j);
-/* Records the job's failure, which turns a release back. Returns true. */
-bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
-                  struct str details);
+/* Records the job's failure. That ends the way forward of a release, and finishes the job in a revert. */
+enum step_result forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
+                              struct str details);
 enum api_release_action release_action_of(const struct api_job_configuration *job, enum api_deploy_action action,
                                           bool is_in_place);
 
@@ -307,6 +390,8 @@ const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_
 /* Takes over the update that a deployment has returned, if any, and chooses how long it watches its tasks. */
 void job_adopt_update(struct sched *s, struct execution *x, struct api_release_job *j,
                       const struct api_response *applied);
+/* Aborts the update that the release has started for the job, if that is active. */
+void job_abort_update(struct sched *s, const struct execution *x, const struct api_release_job *j, struct str reason);
 /* Why the job cannot be deployed yet; NULL: it can. */
 const char *job_why_busy(struct sched *s, const struct api_job_key *key);
 /* The update that the release has started for the job; NULL: there is none, or it has been pruned. */

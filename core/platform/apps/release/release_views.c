@@ -6,6 +6,8 @@
 #include "core/json/write.h"
 #include "core/platform/network/routes/routes.h"
 #include "core/sched/read.h"
+#include "core/thrift/task_routes.h"
+#include "core/thrift/update_watch.h"
 #include "core/update/canary.h"
 
 /* ---------------- words ---------------- */
@@ -53,7 +55,7 @@ struct str release_summary(const struct api_release *r, struct arena *a)
 
     if (r->state == API_RELEASE_STATE_ROLLING_BACK) {
         buf_adds(&out, " It is being rolled back.");
-    } else if (r->failure && r->failure->is_deployed) {
+    } else if (r->failure && r->failure->is_deployed && !r->failure->is_abort) {
         buf_adds(&out, " The other jobs were deployed, and none is rolled back.");
     } else if (r->failure) {
         add_jobs(&out, r, API_RELEASE_JOB_STATE_ROLLED_BACK, " Rolled back: ");
@@ -79,27 +81,58 @@ struct str *request_addresses(const struct sched *s, const struct api_release_re
     return all;
 }
 
+static struct str describe_queue(const struct execution *x, const struct api_release *queued, struct arena *a)
+{
+    const struct api_release *active = x->release;
+    if (queued->reverts_to)
+        return arena_strf(a, "It ends release %d when its secrets and images have been found.", active->number);
+
+    const char *remedy = execution_remedy(x, a), *advice = "";
+    if (remedy)
+        advice = arena_textf(a, " 'aurora %s %s' ends both releases.", remedy, job_key_text(queued->application, a).p);
+    return arena_strf(a, "Release %d%s%.*s has not ended.%s%.*s%s", active->number, active->user.n ? " by " : "",
+                      STR_ARG(active->user), x->op.message.len ? " " : "", STR_ARG(buf_view(&x->op.message)), advice);
+}
+
+static void add_watches(struct sched *s, const struct execution *x, struct api_release *r)
+{
+    for (uint32_t i = 0; x->progress && i < r->n_jobs && i < x->release->n_jobs; i++) {
+        struct api_release_job *j = &r->jobs[i];
+        int64_t left_ms = x->progress[i].watch_ends_ms - s->mono_ms;
+        if (!x->progress[i].watch_ends_ms || left_ms <= 0 || !j->started_ms || !release_job_is_change(j)) continue;
+        THRIFT_SET(j, watch_left_ms, left_ms);
+        THRIFT_SET(j, has_visitors, task_has_routes(job_config(s, j->key)));
+    }
+}
+
+/* The job whose canaries wait. A client exits with 0 then, so the other services must work by then. */
+static struct api_job_key *find_paused_canaries(struct sched *s, const struct execution *x, const struct api_release *r)
+{
+    if (r->failure || !x->services_are_judged) return NULL;
+
+    struct api_job_key *paused = NULL;
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        if (!release_job_is_changing(j)) continue;
+        const struct api_job_update_details *d = job_update_of(s, j);
+        if (!d || !canary_awaits_promotion(d)) return NULL;
+        paused = j->key;
+    }
+    return paused;
+}
+
 static void add_progress(struct sched *s, struct api_release *r, struct arena *a)
 {
     struct execution *x = execution_find(s, r->application);
     if (!x || release_has_ended(r)) return;
-
     if (r->state == API_RELEASE_STATE_QUEUED) {
-        const struct api_release *active = x->release;
-        r->waiting_for = arena_strf(a, "Release %d%s%.*s has not ended.%s%s 'aurora %s' ends both releases.",
-                                    active->number, active->user.n ? " by " : "", STR_ARG(active->user),
-                                    x->op.message.len ? " " : "", buf_cstr(&x->op.message), x->op.claim.remedy);
+        r->waiting_for = describe_queue(x, r, a);
         return;
     }
 
     if (x->op.message.len) r->waiting_for = arena_str(a, str_c(buf_cstr(&x->op.message)));
-
-    /* A client exits with 0 at the pause of canaries, so the other services must work by then. */
-    if (r->failure || !x->services_are_judged) return;
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        const struct api_job_update_details *d = j->finished_ms ? NULL : job_update_of(s, j);
-        if (d && canary_awaits_promotion(d)) r->awaits_promotion = j->key;
-    }
+    r->remedy = str_c(execution_remedy(x, a));
+    r->awaits_promotion = find_paused_canaries(s, x, r);
+    add_watches(s, x, r);
 }
 
 struct api_release *release_show(struct sched *s, const struct api_release *stored, bool with_jobs, struct arena *a)
@@ -164,7 +197,7 @@ static bool export_next_job(struct sched *s, struct batched_read *read)
                             .update_metadata = job->metadata,
                             .n_update_metadata = job->n_metadata };
     enum jobspec_format format = jobspec_best_format(spec.job);
-    k->may_be_incomplete |= format == JOBSPEC_LONG && job->n_metadata;
+    k->may_be_incomplete |= format == JOBSPEC_LONG && update_has_options(job->metadata, job->n_metadata);
 
     struct buf file = { 0 }, indented = { 0 };
     if (spec.job->task_config->is_service)

@@ -32,19 +32,25 @@ enum lock_scope release_scope(struct sched *s, const struct api_release *r, cons
     return LOCK_JOBS;
 }
 
+/* Those that wait for a release may always abort it. Of the way back, they can end only a wait that needs help. */
+static void update_remedy(struct sched *s, struct execution *x)
+{
+    struct arena *a = &s->step.scratch;
+    const char *remedy = execution_goes_back(x) ? execution_remedy(x, a) : "app abort";
+    struct str command = remedy ? arena_strf(a, "%s %s", remedy, job_key_text(x->release->application, a).p) : STR("");
+    if (remedy && !str_eq(command, x->remedy)) x->remedy = arena_str(&x->op.arena, command);
+    x->op.claim.remedy = remedy ? x->remedy.p : NULL;
+}
+
 void execution_claim_lock(struct sched *s, struct execution *x)
 {
     const struct api_release *r = x->release;
-    struct str application = job_key_text(r->application, &s->step.scratch);
     x->op.claim = (struct lock_claim){ .rank = r->reverts_to ? LOCK_RECOVERY : LOCK_PLANNED,
                                        .key = x->op.record.application,
                                        .application = lock_application(r->application),
                                        .noun = arena_textf(&x->op.arena, "release %d", r->number),
-                                       .remedy = arena_textf(&x->op.arena, "app abort %s", application.p),
                                        .since_ms = r->created_ms };
-    if (r->reverts_to)
-        x->op.claim.remedy =
-            arena_textf(&x->op.arena, "app revert --even-if-blocked --to %d %s", r->reverts_to, application.p);
+    update_remedy(s, x);
 
     /* Under a new leader, a release that has begun goes before all that wait. */
     if (execution_has_begun(x)) x->op.claim.since_ms = INT64_MIN;
@@ -57,14 +63,18 @@ bool execution_has_lock(struct sched *s, struct execution *x)
     if (claim->state == LOCK_HELD) return true;
 
     /* A new leader learns of the restarts in progress from the records of their jobs. */
-    x->waits.all++;
-    if (!records_are_checked(s)) return operation_wait(&x->op, "The scheduler has just taken over.");
+    if (!records_are_checked(s)) {
+        x->waits.all++;
+        return operation_wait(&x->op, "The scheduler has just taken over.");
+    }
 
     claim->scope = release_scope(s, x->release, execution_request(s, x));
     const struct lock_claim *obstacle = lock_take(s, claim);
-    if (obstacle) return operation_wait(&x->op, "It waits for the end of %s.", lock_explain(s, obstacle).p);
-    x->waits.all--;
-    return true;
+    if (!obstacle) return true;
+
+    x->waits.all++;
+    x->waits.kinds |= WAIT_BIT(TURN);
+    return operation_wait(&x->op, "It waits for the end of %s.", lock_explain(s, obstacle).p);
 }
 
 /* ---------------- long waits ---------------- */
@@ -85,7 +95,7 @@ static bool has_overdue_task(struct sched *s, const struct api_release_job *j, i
 
 bool job_is_overdue(struct sched *s, struct execution *x, const struct api_release_job *j)
 {
-    int64_t *blocked_ms = &execution_times(s, x, j)->blocked_ms, deadline_ms = job_deadline_ms(s, j->key);
+    int64_t *blocked_ms = &execution_progress(s, x, j)->blocked_ms, deadline_ms = job_deadline_ms(s, j->key);
     if (!job_is_blocked(s, j->key)) {
         *blocked_ms = 0;
         return has_overdue_task(s, j, deadline_ms);
@@ -111,7 +121,9 @@ void report_wait_for_lock(struct sched *s, const struct lock_claim *c, const str
 void execution_report_wait(struct sched *s, struct execution *x)
 {
     const struct lock_claim *claim = &x->op.claim;
-    if (!claim->key || claim->waiting_ms) return;
+    if (!claim->key) return;
+    update_remedy(s, x);
+    if (claim->waiting_ms) return;
 
     /* The message changes with each progress. */
     uint64_t wait = operation_is_active(&x->op) ? hash_bytes(x->op.message.data, x->op.message.len, 0) : 0;

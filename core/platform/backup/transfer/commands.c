@@ -124,7 +124,8 @@ const struct api_volume_transfer *transfer_start_for(struct command *c, const st
     const struct api_volume_transfer *t = NULL;
     if (!transfer_admit(c->s, &request, &order, &refusal)) {
         reject(c, r->job, refusal);
-    } else if (transfer_lock_forecast(c->s, &order).p && migration_awaits_itself(c, r->job)) {
+    } else if ((transfer_lock_forecast(c->s, &order).p && migration_awaits_itself(c, r->job)) ||
+               !transfer_has_consent(c, &order)) {
         /* The response has the error. */
     } else if (c->ev->command.options.dry_run) {
         add_warnings(c, &order);

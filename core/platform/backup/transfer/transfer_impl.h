@@ -131,6 +131,8 @@ bool transfer_can_dump(const struct api_task_config *task, struct arena *a);
 
 /* The release for which the transfer would wait, in the step's scratch memory; unset: none. */
 struct str transfer_lock_forecast(struct sched *s, const struct transfer_order *order);
+/* Settles the plan of the call, which has the work of other applications that the transfer would end. */
+bool transfer_has_consent(struct command *c, const struct transfer_order *order);
 /* Gives a new transfer its place in the queue of the lock, if it needs that. */
 void transfer_claim_lock(struct sched *s, struct transfer *t, const struct transfer_order *order);
 /* What a rehearsal must give way to now, in the step's scratch memory; unset: nothing. */
@@ -266,6 +268,12 @@ const struct task *transfer_writer(const struct sched *s, const struct api_job_k
 static inline bool transfer_replaces_data(const struct api_volume_transfer *api)
 {
     return !api->rehearsal && (api->kind == API_TRANSFER_KIND_IMPORT || api->kind == API_TRANSFER_KIND_USE);
+}
+
+/* A restore. An import and the return to a spare are planned work. */
+static inline bool transfer_is_recovery(const struct api_volume_transfer *api)
+{
+    return transfer_replaces_data(api) && api->offsite;
 }
 
 #endif

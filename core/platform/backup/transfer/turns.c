@@ -4,6 +4,7 @@
 
 #include "core/record/record.h"
 #include "core/record/undone_runs.h"
+#include "core/sched/plan.h"
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/restore.h"
@@ -33,7 +34,7 @@ static enum lock_rank rank_of(const struct transfer_order *order)
 {
     const struct api_volume_transfer *api = &order->api;
     if (api->rehearsal) return LOCK_BACKGROUND;
-    if (transfer_replaces_data(api)) return LOCK_RECOVERY;
+    if (transfer_is_recovery(api)) return LOCK_RECOVERY;
 
     /* A backup that has stopped its instance would gain nothing by giving way. */
     return order->gives_way && api->dump ? LOCK_BACKGROUND : LOCK_PLANNED;
@@ -47,14 +48,29 @@ static enum lock_scope scope_of(const struct api_volume_transfer *api)
 bool transfer_displaces(const struct api_volume_transfer *api, const struct listed_transfer *other)
 {
     if (((const struct transfer *)other)->is_expendable) return true;
-    return transfer_replaces_data(api) && !transfer_replaces_data(&other->api);
+    return transfer_is_recovery(api) && !transfer_is_recovery(&other->api);
+}
+
+/* It points into the order. */
+static struct lock_claim claim_of(const struct transfer_order *order)
+{
+    const struct api_volume_transfer *api = &order->api;
+    return (struct lock_claim){ .rank = rank_of(order), .scope = scope_of(api), .key = api->job, .is_transfer = true };
 }
 
 struct str transfer_lock_forecast(struct sched *s, const struct transfer_order *order)
 {
-    if (!needs_lock(s, order)) return (struct str){ 0 };
-    return lock_forecast(
-        s, (struct lock_claim){ .rank = rank_of(order), .scope = scope_of(&order->api), .key = order->api.job });
+    return needs_lock(s, order) ? lock_forecast(s, claim_of(order)) : (struct str){ 0 };
+}
+
+bool transfer_has_consent(struct command *c, const struct transfer_order *order)
+{
+    if (!transfer_is_recovery(&order->api)) return true;
+
+    struct call_plan plan = plan_begin(c, c->a);
+    struct lock_claim claim = claim_of(order);
+    if (needs_lock(c->s, order)) lock_plan_harms(c->s, &plan, &claim);
+    return plan_settle(c, &plan);
 }
 
 /* A rehearsal has none, since it gives way by itself. */
@@ -73,14 +89,11 @@ void transfer_claim_lock(struct sched *s, struct transfer *t, const struct trans
 
     const struct api_volume_transfer *api = &t->listed.api;
     struct operation *op = &t->listed.op;
-    op->claim = (struct lock_claim){
-        .rank = rank_of(order),
-        .scope = scope_of(api),
-        .key = api->job,
-        .noun = api->dump ? "the dump" : arena_textf(&op->arena, "the %s", transfer_noun(api)),
-        .remedy = remedy_of(api, &op->arena),
-        .since_ms = order->queued_ms ? order->queued_ms : s->wall_ms,
-    };
+    op->claim = claim_of(order);
+    op->claim.key = api->job;
+    op->claim.noun = api->dump ? "the dump" : arena_textf(&op->arena, "the %s", transfer_noun(api));
+    op->claim.remedy = remedy_of(api, &op->arena);
+    op->claim.since_ms = order->queued_ms ? order->queued_ms : s->wall_ms;
     (void)lock_queue(s, &op->claim);
 }
 

@@ -17,6 +17,18 @@ void run_note_health(bool healthy, bool kill, void *arg)
     if (run->task) master_task_health(run->config->master, run->task, healthy, kill, run_now_ms(run));
 }
 
+static void on_answer(int64_t request, void *arg)
+{
+    struct run *run = arg;
+    if (run->task) master_task_checked(run->config->master, run->task, request, run_now_ms(run));
+}
+
+void runner_check(void *handle, int64_t request)
+{
+    struct run *run = handle;
+    if (run->health) health_request(run->health, request);
+}
+
 void run_start_checks(struct run *run)
 {
     const struct container *holder = group_network(run->member.group);
@@ -42,6 +54,7 @@ void run_start_checks(struct run *run)
                                .mark = run->mark,
                                .has_passed = run->checks.was_healthy,
                                .on_result = run_note_health,
+                               .on_answer = on_answer,
                                .arg = run };
     run->health = health_start(&c);
     run->open_parts++;
