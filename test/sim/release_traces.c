@@ -224,13 +224,27 @@ static void expect_trace(const char *expected)
     if (strcmp(text, expected) != 0) fail_msg("the trace is:\n%s\n", text);
 }
 
+/* The seconds from the beginning of the trace to this line. */
+static int seconds_until(const char *line)
+{
+    await_line(line);
+    return (int)((m->rig.now_ms - w.began_ms) / SECOND);
+}
+
+static struct model_process *process_of(const char *instance)
+{
+    struct model_process *p = model_process(m, arena_strf(&m->arena, "web/prod/%s", instance));
+    assert_non_null(p);
+    return p;
+}
+
 /* ---------------- good releases ---------------- */
 
 CASE(a_first_release)
 {
     release(DATABASE(1) BATCH("migrate", 1) SITE(1) WORKERS(1, 1));
     expect_trace("release 1: deploying, db: in_progress, + db/0 v1, db: done, migrate: in_progress, + migrate/0 v1, "
-                 "migrate: done, site: in_progress, + site/0 v1, site: done, worker: in_progress, + worker/0 v1, "
+                 "migrate: done, site: in_progress, + site/0 v1, worker: in_progress, + worker/0 v1, site: done, "
                  "worker: done, release 1: succeeded");
 }
 
@@ -248,8 +262,8 @@ CASE(a_worker_before_the_site)
 {
     release(WORKERS(1, 1) SITE(1));
     release(WORKERS(2, 1) SITE(2));
-    expect_trace("release 2: deploying, worker: in_progress, - worker/0 v1, + worker/0 v2, worker: done, "
-                 "site: in_progress, + site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, "
+    expect_trace("release 2: deploying, worker: in_progress, - worker/0 v1, + worker/0 v2, site: in_progress, "
+                 "+ site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, worker: done, "
                  "release 2: succeeded");
 }
 
@@ -257,8 +271,8 @@ CASE(a_new_database_version)
 {
     release(DATABASE(1) SITE(1));
     release(DATABASE(2) SITE(2));
-    expect_trace("release 2: deploying, db: in_progress, - db/0 v1, + db/0 v2, db: done, site: in_progress, "
-                 "+ site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, release 2: succeeded");
+    expect_trace("release 2: deploying, db: in_progress, - db/0 v1, + db/0 v2, site: in_progress, + site/1 v2, "
+                 "db: done, - site/0 v1, + site/0 v2, - site/1 v2, site: done, release 2: succeeded");
 }
 
 CASE(a_pruned_job_stops_last)
@@ -294,20 +308,20 @@ CASE(a_smoke_test_fails)
     release(DATABASE(1) SITE(1) BATCH("smoke", 1));
     w.broken = "smoke v2";
     release(DATABASE(2) SITE(2) WORKERS(2, 1) BATCH("smoke", 2));
-    expect_trace("release 2: deploying, db: in_progress, - db/0 v1, + db/0 v2, db: done, site: in_progress, "
-                 "+ site/1 v2, worker: in_progress, + worker/0 v2, worker: done, - site/0 v1, + site/0 v2, "
-                 "- site/1 v2, site: done, smoke: in_progress, + smoke/0 v2, db: kept, smoke: failed, "
-                 "release 2: rolling_back, site: rolling_back, + site/1 v1, - site/0 v2, + site/0 v1, - site/1 v1, "
-                 "site: rolled_back, worker: rolling_back, - worker/0 v2, worker: rolled_back, release 2: failed");
+    expect_trace("release 2: deploying, db: in_progress, - db/0 v1, + db/0 v2, site: in_progress, + site/1 v2, "
+                 "db: done, worker: in_progress, + worker/0 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, "
+                 "worker: done, smoke: in_progress, + smoke/0 v2, db: kept, smoke: failed, release 2: rolling_back, "
+                 "site: rolling_back, + site/1 v1, - site/0 v2, + site/0 v1, - site/1 v1, site: rolled_back, "
+                 "worker: rolling_back, - worker/0 v2, worker: rolled_back, release 2: failed");
 }
 
 CASE(a_first_release_fails)
 {
     w.broken = "worker v1";
     release(SITE(1) WORKERS(1, 1));
-    expect_trace("release 1: deploying, site: in_progress, + site/0 v1, site: done, worker: in_progress, "
-                 "+ worker/0 v1, site: rolling_back, release 1: rolling_back, worker: rolling_back, "
-                 "worker: rolled_back, - site/0 v1, site: rolled_back, release 1: failed");
+    expect_trace("release 1: deploying, site: in_progress, + site/0 v1, worker: in_progress, + worker/0 v1, "
+                 "site: rolling_back, release 1: rolling_back, worker: rolling_back, worker: rolled_back, "
+                 "- site/0 v1, site: rolled_back, release 1: failed");
 }
 
 CASE(an_abort)
@@ -321,7 +335,7 @@ CASE(an_abort)
     call("abortRelease", "");
     finish();
     expect_trace("release 2: rolling_back, worker: rolling_back, - worker/0 v2, site: rolling_back, + site/1 v1, "
-                 "+ worker/0 v1, - site/0 v2, + site/0 v1, - site/1 v1, site: rolled_back, worker: rolled_back, "
+                 "+ worker/0 v1, worker: rolled_back, - site/0 v2, + site/0 v1, - site/1 v1, site: rolled_back, "
                  "release 2: aborted");
 }
 
@@ -333,8 +347,7 @@ CASE(the_update_of_a_broken_service_fails)
     pass(10 * SECOND);
     release(WORKERS(2, 1) SITE(2) BATCH("cleanup", 2));
     expect_trace("release 2: deploying, worker: in_progress, + worker/0 v2, worker: kept, site: in_progress, "
-                 "+ worker/0 v1, + site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, "
-                 "cleanup: in_progress, + cleanup/0 v2, cleanup: done, release 2: failed");
+                 "+ worker/0 v1, + site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, release 2: failed");
 }
 
 /* ---------------- reverts ---------------- */
@@ -372,6 +385,120 @@ CASE(a_database_does_not_start_with_its_earlier_version)
                  "release 3: failed");
 }
 
+CASE(a_revert_does_not_guess_after_a_release_that_changed_nothing)
+{
+    struct api_release_request forced = { .has_force = true, .force = true };
+    release(SITE(1));
+    release(SITE(2));
+    send_file(SITE(2), forced);
+    finish();
+    assert_false(model_call(m, "revertApplication", "{" APPLICATION "}"));
+    assert_non_null(strstr(rig_answer(&m->rig, m->rig.reply), "changed no config"));
+}
+
+CASE(a_revert_waits_for_no_job_that_it_has_not_changed)
+{
+#define PATIENT_DATABASE JOB("db", 1, ", health: {command: 'true', failures: unlimited}, data: {size: 100}")
+    release(PATIENT_DATABASE SITE(1));
+    release(PATIENT_DATABASE SITE(2));
+    model_fail_checks(m, process_of("db/0"), 10 * MINUTE);
+    pass(MINUTE);
+    begin_trace();
+    call("revertApplication", "");
+    assert_in_range(seconds_until("- site/0 v2"), 1, 5);
+}
+
+/* ---------------- who goes first ---------------- */
+
+CASE(a_fix_passes_a_rollback_that_awaits_a_busy_worker)
+{
+#define SLOW_WORKER(version) JOB("worker", version, ", stop: 30m")
+    w.busy = "worker v1";
+    release(SITE(1) SLOW_WORKER(1));
+    start(SITE(2) SLOW_WORKER(2));
+    await_line("site: done");
+    call("abortRelease", "");
+    await_line("site: rolled_back");
+    start(SITE(3) SLOW_WORKER(3));
+    assert_in_range(seconds_until("site: done"), 10, 20);
+    expect_trace("");
+}
+
+CASE(one_crash_before_a_release_does_not_cancel_its_rollback)
+{
+    release(SITE(1) BATCH("smoke", 1));
+    model_exit(m, process_of("site/0"), RIG_FAILED);
+    pass(10 * SECOND);
+    assert_true(model_serves(process_of("site/0")));
+    w.broken = "smoke v2";
+    release(SITE(2) BATCH("smoke", 2));
+    await_line("site: rolled_back");
+    assert_true(has_label(process_of("site/0"), "site v1"));
+}
+
+CASE(a_crash_late_in_the_watch_rolls_the_next_service_back_too)
+{
+    release(WORKERS(1, 1) SITE(1));
+    start(WORKERS(2, 1) SITE(2));
+    await_line("site: done");
+    pass(40 * SECOND - (m->rig.now_ms - w.began_ms));
+    begin_trace();
+    model_exit(m, process_of("worker/0"), RIG_FAILED);
+    finish();
+    expect_trace("");
+}
+
+/* ---------------- times ---------------- */
+
+CASE(a_site_with_a_check_is_watched_once_for_10_seconds)
+{
+    assert_in_range(release(BATCH("migrate", 1) SITE(1)), 12, 15);
+    start(BATCH("migrate", 2) SITE(2));
+    assert_in_range(seconds_until("- site/0 v1"), 12, 15);
+    assert_in_range(finish(), 13, 18);
+}
+
+CASE(a_worker_without_a_check_is_watched_for_45_seconds)
+{
+    release(BATCH("migrate", 1) SITE(1) WORKERS(1, 1));
+    assert_in_range(release(BATCH("migrate", 2) SITE(2) WORKERS(2, 1)), 57, 62);
+}
+
+CASE(a_watch_of_0_ends_with_the_first_pass)
+{
+#define UNWATCHED(version)                                                                                             \
+    BATCH("migrate", version)                                                                                          \
+    JOB("site", version, ", ports: [http], health: {path: /up}, routes: [shop.example.com], update: {watch: 0s}")      \
+    JOB("worker", version, ", update: {watch: 0s}")
+    release(UNWATCHED(1));
+    assert_in_range(release(UNWATCHED(2)), 3, 10);
+}
+
+CASE(a_migration_alone_waits_for_one_check_of_the_site)
+{
+    release(BATCH("migrate", 1) SITE(1));
+    assert_in_range(release(BATCH("migrate", 2) SITE(1)), 1, 3);
+}
+
+CASE(silence_counts_only_after_the_interval_and_the_timeout)
+{
+#define SLOW_SITE JOB("site", 1, ", ports: [http], health: {path: /up, every: 20s, timeout: 15s}")
+    m->takes_check_requests = false;
+    release(BATCH("migrate", 1) SLOW_SITE);
+    assert_in_range(release(BATCH("migrate", 2) SLOW_SITE), 36, 38);
+}
+
+CASE(on_the_way_back_one_watch_follows_the_last_task)
+{
+    release(WORKERS(1, 4));
+    release(WORKERS(2, 4));
+    begin_trace();
+    call("revertApplication", "");
+    int last_stop = seconds_until("- worker/3 v2");
+    assert_in_range(last_stop, 15, 22);
+    assert_in_range(finish() - last_stop, 45, 48);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(int argc, char **argv)
@@ -392,6 +519,17 @@ int main(int argc, char **argv)
         TEST(a_revert),
         TEST(a_revert_ends_a_release),
         TEST(a_database_does_not_start_with_its_earlier_version),
+        TEST(a_revert_does_not_guess_after_a_release_that_changed_nothing),
+        TEST(a_revert_waits_for_no_job_that_it_has_not_changed),
+        TEST(a_fix_passes_a_rollback_that_awaits_a_busy_worker),
+        TEST(one_crash_before_a_release_does_not_cancel_its_rollback),
+        TEST(a_crash_late_in_the_watch_rolls_the_next_service_back_too),
+        TEST(a_site_with_a_check_is_watched_once_for_10_seconds),
+        TEST(a_worker_without_a_check_is_watched_for_45_seconds),
+        TEST(a_watch_of_0_ends_with_the_first_pass),
+        TEST(a_migration_alone_waits_for_one_check_of_the_site),
+        TEST(silence_counts_only_after_the_interval_and_the_timeout),
+        TEST(on_the_way_back_one_watch_follows_the_last_task),
     };
     if (argc > 1) cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
