@@ -94,6 +94,18 @@ static bool has_claims(struct sched *s, const struct task *t)
     return t->config->api->is_service && job_membership(s, job_key_text(task_job(t), &s->step.scratch));
 }
 
+/* Whether the job's restart waits for an instance that needs room, or a person. */
+static bool restart_is_held_up(struct sched *s, const struct job *j)
+{
+    const struct api_job_restart *restart = restart_running(j);
+    const struct task *t = NULL;
+    for (int i = 0; restart && i < EXAMINED_TASKS && (t = store_job_previous(j, t)); i++) {
+        if (t->status != API_SCHEDULE_STATUS_PENDING || is_about_to_be_placed(s, t)) continue;
+        if (ranges_have(restart->current, restart->n_current, t->instance_id)) return true;
+    }
+    return false;
+}
+
 static bool review_claim(struct sched *s, struct job_claim *c)
 {
     const struct job *j = store_job(s->store, c->claim.key);
@@ -112,7 +124,7 @@ static bool review_claim(struct sched *s, struct job_claim *c)
     }
 
     /* A replacement that only waits for room, a secret or a coordinator holds nobody up. */
-    if (gate_holdup(s, j->text)) return false;
+    if (gate_holdup(s, j->text) || restart_is_held_up(s, j)) return false;
 
     /* A restart keeps its claim from one instance to the next, and through its last watch. */
     if (restart_running(j)) {
@@ -245,7 +257,7 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     const struct job *j = store_job(s->store, key);
     const struct api_job_restart *restart = restart_running(j);
     const struct task *t = restart ? store_job_previous(j, NULL) : NULL;
-    if (!t || !has_claims(s, t) || gate_holdup(s, j->text)) return;
+    if (!t || !has_claims(s, t) || gate_holdup(s, j->text) || restart_is_held_up(s, j)) return;
 
     struct lock_claim *claim = claim_of(s, t, (struct str){ 0 });
     if (claim->state != LOCK_ABSENT) return;

@@ -65,6 +65,12 @@ def has_nothing_to_undo(a: Action, run: Run, history: list[Action]) -> bool:
     return not is_undoable or len(releases) < 2
 
 
+def meets_a_moved_tag(a: Action, run: Run) -> bool:
+    """Without --force, a release that changes the wiki is refused if the tag of its image has moved."""
+    is_of_old_tag = a.kind == Kind.RELEASE and not a.is_forced and a.tag != a.code
+    return is_of_old_tag and "has moved. Give wiki" in run.output
+
+
 def may_fail(a: Action, actions: list[Action], history: list[Action]) -> bool:
     """Whether the last run has a reason to fail that is not its own. Any other command must wait for its turn.
 
@@ -72,7 +78,7 @@ def may_fail(a: Action, actions: list[Action], history: list[Action]) -> bool:
     """
     run = a.last
     return (is_cut_off(a, run, actions) or is_outranked(a, run, actions) or shares_a_planted_fault(a, run, actions)
-            or has_nothing_to_undo(a, run, history))
+            or has_nothing_to_undo(a, run, history) or meets_a_moved_tag(a, run))
 
 
 def until_repaired(cause: Run, actions: list[Action], *repairs: Kind) -> tuple[float, float]:

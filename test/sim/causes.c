@@ -77,6 +77,7 @@ static void rare_coincidences_break_no_rule(void **state)
 {
     (void)state;
     static const uint64_t seeds[] = {
+        143,      /* a restart waits for the drained agent of a volume, and another one for its turn */
         7301305,  /* a secret goes while a restart is delayed */
         7300033,  /* a pending per-agent instance catches up beside a running one */
         7300638,  /* a new leader plans an update with surge */

@@ -22,7 +22,10 @@ enum { SECOND = 1000, MINUTE = 60 * SECOND, MAX_RELEASES = 8, MAX_JOBS = 8 };
 #define JOB(name, version, fields) "- {<<: *c, job: web/prod/" name ", command: 'v" #version "'" fields "}\n"
 #define BATCH(name, version) JOB(name, version, ", service: false")
 #define DATABASE(version) JOB("db", version, ", health: {command: 'true'}, data: {size: 100}")
-#define SITE(version) JOB("site", version, ", ports: [http], health: {path: /up}, routes: [shop.example.com]")
+#define ROUTED ", ports: [http], health: {path: /up}, routes: [shop.example.com]"
+#define SITE(version) JOB("site", version, ROUTED)
+/* For times. The model has no edge, which would end the default delay early. */
+#define BRISK_SITE(version) JOB("site", version, ROUTED ", shutdown_delay: 0s")
 #define WORKERS(version, n) JOB("worker", version, ", instances: " #n)
 #define CASE(name) static void name(void **state __attribute__((unused)))
 
@@ -357,9 +360,9 @@ CASE(a_revert)
     release(DATABASE(1) BATCH("migrate", 1) SITE(1));
     release(DATABASE(2) BATCH("migrate", 2) SITE(2) WORKERS(2, 1));
     revert();
-    expect_trace("release 3: deploying, db: in_progress, - db/0 v2, + db/0 v1, db: done, site: in_progress, "
-                 "+ site/1 v1, - site/0 v2, + site/0 v1, - site/1 v1, site: done, worker: in_progress, "
-                 "- worker/0 v2, worker: done, release 3: succeeded");
+    expect_trace("release 3: deploying, db: in_progress, - db/0 v2, + db/0 v1, site: in_progress, + site/1 v1, "
+                 "db: done, - site/0 v2, + site/0 v1, - site/1 v1, site: done, worker: in_progress, - worker/0 v2, "
+                 "worker: done, release 3: succeeded");
 }
 
 CASE(a_revert_ends_a_release)
@@ -393,19 +396,30 @@ CASE(a_revert_does_not_guess_after_a_release_that_changed_nothing)
     send_file(SITE(2), forced);
     finish();
     assert_false(model_call(m, "revertApplication", "{" APPLICATION "}"));
-    assert_non_null(strstr(rig_answer(&m->rig, m->rig.reply), "changed no config"));
+    assert_non_null(strstr(rig_answer(&m->rig, m->rig.reply), "has the configs and the images of the one before it"));
 }
 
 CASE(a_revert_waits_for_no_job_that_it_has_not_changed)
 {
 #define PATIENT_DATABASE JOB("db", 1, ", health: {command: 'true', failures: unlimited}, data: {size: 100}")
-    release(PATIENT_DATABASE SITE(1));
-    release(PATIENT_DATABASE SITE(2));
+    release(PATIENT_DATABASE BRISK_SITE(1));
+    release(PATIENT_DATABASE BRISK_SITE(2));
     model_fail_checks(m, process_of("db/0"), 10 * MINUTE);
     pass(MINUTE);
     begin_trace();
     call("revertApplication", "");
     assert_in_range(seconds_until("- site/0 v2"), 1, 5);
+}
+
+CASE(visitors_do_not_wait_for_the_watch_of_a_database_that_goes_back)
+{
+#define UNCHECKED_DATABASE(version) JOB("db", version, ", data: {size: 100}")
+    release(UNCHECKED_DATABASE(1) BRISK_SITE(1));
+    release(UNCHECKED_DATABASE(2) BRISK_SITE(2));
+    begin_trace();
+    call("revertApplication", "");
+    assert_in_range(seconds_until("- site/0 v2"), 6, 12);
+    assert_in_range(finish(), 45, 60);
 }
 
 /* ---------------- who goes first ---------------- */
@@ -414,61 +428,63 @@ CASE(a_fix_passes_a_rollback_that_awaits_a_busy_worker)
 {
 #define SLOW_WORKER(version) JOB("worker", version, ", stop: 30m")
     w.busy = "worker v1";
-    release(SITE(1) SLOW_WORKER(1));
-    start(SITE(2) SLOW_WORKER(2));
+    release(BRISK_SITE(1) SLOW_WORKER(1));
+    start(BRISK_SITE(2) SLOW_WORKER(2));
     await_line("site: done");
     call("abortRelease", "");
     await_line("site: rolled_back");
-    start(SITE(3) SLOW_WORKER(3));
+    start(BRISK_SITE(3) SLOW_WORKER(3));
     assert_in_range(seconds_until("site: done"), 10, 20);
-    expect_trace("");
+    expect_trace("release 3: queued, worker: rolled_back, release 2: aborted, site: in_progress, "
+                 "release 3: deploying, + site/1 v3, - site/0 v1, + site/0 v3, - site/1 v3, site: done");
 }
 
 CASE(one_crash_before_a_release_does_not_cancel_its_rollback)
 {
-    release(SITE(1) BATCH("smoke", 1));
+    release(BRISK_SITE(1) BATCH("smoke", 1));
     model_exit(m, process_of("site/0"), RIG_FAILED);
     pass(10 * SECOND);
     assert_true(model_serves(process_of("site/0")));
     w.broken = "smoke v2";
-    release(SITE(2) BATCH("smoke", 2));
+    release(BRISK_SITE(2) BATCH("smoke", 2));
     await_line("site: rolled_back");
     assert_true(has_label(process_of("site/0"), "site v1"));
 }
 
 CASE(a_crash_late_in_the_watch_rolls_the_next_service_back_too)
 {
-    release(WORKERS(1, 1) SITE(1));
-    start(WORKERS(2, 1) SITE(2));
+    release(WORKERS(1, 1) BRISK_SITE(1));
+    start(WORKERS(2, 1) BRISK_SITE(2));
     await_line("site: done");
     pass(40 * SECOND - (m->rig.now_ms - w.began_ms));
     begin_trace();
     model_exit(m, process_of("worker/0"), RIG_FAILED);
     finish();
-    expect_trace("");
+    expect_trace("worker: rolling_back, release 2: rolling_back, site: rolling_back, + worker/0 v1, + site/1 v1, "
+                 "- site/0 v2, + site/0 v1, - site/1 v1, site: rolled_back, worker: rolled_back, release 2: failed");
 }
 
 /* ---------------- times ---------------- */
 
 CASE(a_site_with_a_check_is_watched_once_for_10_seconds)
 {
-    assert_in_range(release(BATCH("migrate", 1) SITE(1)), 12, 15);
-    start(BATCH("migrate", 2) SITE(2));
+    assert_in_range(release(BATCH("migrate", 1) BRISK_SITE(1)), 12, 15);
+    start(BATCH("migrate", 2) BRISK_SITE(2));
     assert_in_range(seconds_until("- site/0 v1"), 12, 15);
     assert_in_range(finish(), 13, 18);
 }
 
 CASE(a_worker_without_a_check_is_watched_for_45_seconds)
 {
-    release(BATCH("migrate", 1) SITE(1) WORKERS(1, 1));
-    assert_in_range(release(BATCH("migrate", 2) SITE(2) WORKERS(2, 1)), 57, 62);
+    release(BATCH("migrate", 1) BRISK_SITE(1) WORKERS(1, 1));
+    assert_in_range(release(BATCH("migrate", 2) BRISK_SITE(2) WORKERS(2, 1)), 57, 62);
 }
 
 CASE(a_watch_of_0_ends_with_the_first_pass)
 {
 #define UNWATCHED(version)                                                                                             \
     BATCH("migrate", version)                                                                                          \
-    JOB("site", version, ", ports: [http], health: {path: /up}, routes: [shop.example.com], update: {watch: 0s}")      \
+    JOB("site", version, ROUTED ", shutdown_delay: 0s, update: {watch: 0s}")                                           \
     JOB("worker", version, ", update: {watch: 0s}")
     release(UNWATCHED(1));
     assert_in_range(release(UNWATCHED(2)), 3, 10);
@@ -476,8 +492,8 @@ CASE(a_watch_of_0_ends_with_the_first_pass)
 
 CASE(a_migration_alone_waits_for_one_check_of_the_site)
 {
-    release(BATCH("migrate", 1) SITE(1));
-    assert_in_range(release(BATCH("migrate", 2) SITE(1)), 1, 3);
+    release(BATCH("migrate", 1) BRISK_SITE(1));
+    assert_in_range(release(BATCH("migrate", 2) BRISK_SITE(1)), 1, 3);
 }
 
 CASE(silence_counts_only_after_the_interval_and_the_timeout)
@@ -521,6 +537,7 @@ int main(int argc, char **argv)
         TEST(a_database_does_not_start_with_its_earlier_version),
         TEST(a_revert_does_not_guess_after_a_release_that_changed_nothing),
         TEST(a_revert_waits_for_no_job_that_it_has_not_changed),
+        TEST(visitors_do_not_wait_for_the_watch_of_a_database_that_goes_back),
         TEST(a_fix_passes_a_rollback_that_awaits_a_busy_worker),
         TEST(one_crash_before_a_release_does_not_cancel_its_rollback),
         TEST(a_crash_late_in_the_watch_rolls_the_next_service_back_too),

@@ -6,6 +6,9 @@
  *   once       no migration or smoke test of a file runs twice, so no rollback or revert runs one
  *   overlap    two migrations never run at the same time
  *   order      a service starts only after its migration has succeeded, and a smoke test after all services
+ *   watch      a batch job starts only when the new versions before it have lasted their watch, and an old web task stops
+ *              only when a new one has
+ *   prompt     without a disturbance, the smoke test follows the services within one watch
  *   available  the web service, which has surge, always has all its instances, also if its extras crash
  *   migration  a drain stops neither a running migration nor its database
  *   ends       every release ends; a good one that nothing disturbs succeeds, and a broken one never does
@@ -27,6 +30,7 @@
  *
  * Each seed also plays a part of the table of pairs, whose rules are in lib/pairs.h. An argument selects one test. */
 #include "core/jobspec/jobspec.h"
+#include "core/base/order.h"
 #include "core/record/record.h"
 #include "core/status/problems.h"
 #include "core/store/job_versions.h"
@@ -43,6 +47,7 @@
 #include <cmocka.h>
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND, AGENTS = 4, CPUS = 4, ROUNDS = 5, MAX_RELEASES = 40, WEB_INSTANCES = 2 };
+enum { WATCH_MS = 3 * SECOND, SLACK_MS = 2 * SECOND }; /* of the roomy cluster's services; for ticks and offers */
 enum job_number { DB = 1, MIGRATE, WEB, WORKER, NIGHTLY, SMOKE, JOBS };
 
 #define APPLICATION "'application':{'role':'web','environment':'prod','name':'store'}"
@@ -68,10 +73,11 @@ struct run {
     struct file files[MAX_RELEASES];
     int newest, judged, current; /* numbers of releases */
     int versions[MODEL_PROCESSES];
-    bool is_disturbed; /* in this round */
-    int kept_db;       /* the version that it must keep until the next file; 0: none */
-    bool web_crashes;  /* in each new task, as with a wrong secret */
-    bool has_lost_web; /* with its agent, in this round */
+    bool is_disturbed;       /* in this round */
+    bool has_met_other_work; /* in this round: that, or a drain, a restart or a further file */
+    int kept_db;             /* the version that it must keep until the next file; 0: none */
+    bool web_crashes;        /* in each new task, as with a wrong secret */
+    bool has_lost_web;       /* with its agent, in this round */
 };
 
 static int version_of_config(const struct api_task_config *task)
@@ -92,6 +98,55 @@ static int count_serving(const struct run *r, int job, int version)
     return n;
 }
 
+/* ---------------- the watch ---------------- */
+
+/* Whether a process of this version has served for the watch without a break. */
+static bool has_lasted_watch(const struct run *r, int job, int version)
+{
+    EACH_PROCESS(r->m, p)
+    {
+        if (p->job != job || version_of(r, p) != version || !p->healthy_ms || p->healthy_ms == NOT_YET) continue;
+        if (min_i64(min_i64(p->killed_ms, p->exited_ms), r->m->rig.now_ms) - p->healthy_ms >= WATCH_MS) return true;
+    }
+    return false;
+}
+
+/* When a process of a service last started or exited. */
+static int64_t last_change_of_services_ms(const struct run *r)
+{
+    int64_t last_ms = 0;
+    EACH_PROCESS(r->m, p)
+    {
+        if (p->job != WEB && p->job != WORKER) continue;
+        if (p->healthy_ms != NOT_YET) last_ms = max_i64(last_ms, p->healthy_ms);
+        if (p->exited_ms != NOT_YET) last_ms = max_i64(last_ms, p->exited_ms);
+    }
+    return last_ms;
+}
+
+static void judge_batch_launch(struct run *r, int job, int version)
+{
+    if (r->files[version].db_version == version)
+        RULE(r, "watch", has_lasted_watch(r, DB, version), "j%d of file %d precedes the database's watch", job,
+             version);
+    if (job != SMOKE) return;
+
+    RULE(r, "watch", has_lasted_watch(r, WEB, version) && has_lasted_watch(r, WORKER, version),
+         "smoke test %d precedes the watch of a service", version);
+    int64_t calm_ms = max_i64(last_change_of_services_ms(r), r->m->connect_ms);
+    int64_t late_ms = r->m->rig.now_ms - calm_ms - WATCH_MS;
+    RULE(r, "prompt", r->has_met_other_work || late_ms <= SLACK_MS, "smoke test %d is %d ms late", version,
+         (int)late_ms);
+}
+
+static void judge_update_kill(struct run *r, const struct model_process *p)
+{
+    int version = r->newest;
+    if (p->job != WEB || r->has_met_other_work || r->files[version].is_revert || version_of(r, p) == version) return;
+    RULE(r, "watch", has_lasted_watch(r, WEB, version), "%s stops before file %d has lasted its watch", p->name.p,
+         version);
+}
+
 /* ---------------- the world ---------------- */
 
 static void on_launch(void *observer, struct model_process *p, const struct task *t)
@@ -103,8 +158,10 @@ static void on_launch(void *observer, struct model_process *p, const struct task
     if (p->job == f->broken_job || (p->job == WEB && r->web_crashes)) p->behavior = FAILS_AT_ONCE;
 
     if (p->job == DB && r->kept_db) RULE(r, "data", version == r->kept_db, "the database returns to file %d", version);
-    if (p->job == MIGRATE || p->job == SMOKE)
+    if (p->job == MIGRATE || p->job == SMOKE) {
         RULE(r, "once", f->n_launches[p->job] == 1, "j%d of file %d runs again", p->job, version);
+        judge_batch_launch(r, p->job, version);
+    }
     if (p->job > MIGRATE) RULE(r, "order", f->has_migrated, "j%d of file %d precedes its migration", p->job, version);
 
     EACH_PRESENT(r->m, other)
@@ -120,6 +177,8 @@ static void on_kill(void *observer, const struct model_process *p, bool is_lost)
 {
     (void)is_lost;
     struct run *r = observer;
+    judge_update_kill(r, p);
+
     const struct task *t = store_task(r->m->rig.mirror, p->task_id);
     if (!t || t->status != API_SCHEDULE_STATUS_DRAINING || (p->job != DB && p->job != MIGRATE)) return;
 
@@ -254,7 +313,7 @@ static void drain(struct run *r)
 /* The rule `available` judges the outcome. */
 static void replace_web_in_vain(struct run *r)
 {
-    r->web_crashes = true;
+    r->web_crashes = r->has_met_other_work = true;
     if (model_draw(r->m, 0, 1))
         drain(r);
     else if (model_call(r->m, "restartJob", "{" JOB "}", WEB))
@@ -269,6 +328,7 @@ static void disturb(struct run *r)
     int choice = model_draw(r->m, 0, 5);
     if (choice) pass(r, model_draw(r->m, 0, 30 * SECOND));
     r->is_disturbed |= choice < 3;
+    r->has_met_other_work = true;
     if (choice == 0)
         lose_migration(r);
     else if (choice == 1)
@@ -352,7 +412,7 @@ static void play_round(struct run *r)
 {
     /* A crash of the leader may lose the launch of a migration, whose outcome is then unknown. */
     r->m->crash_percent = r->current && !model_draw(r->m, 0, 4) ? 10 : 0;
-    r->is_disturbed = r->m->crash_percent > 0;
+    r->is_disturbed = r->has_met_other_work = r->m->crash_percent > 0;
     r->has_lost_web = false;
     int before = r->newest;
     if (r->current > 1 && !model_draw(r->m, 0, 4)) revert(r, 0);

@@ -235,8 +235,7 @@ const struct verb app_revert = {
     .description =
         "It needs no file, and runs no batch job. Without --to, it undoes the newest release, and only if that "
         "has succeeded, is no revert, has changed a config or an image, and none is in progress. Otherwise it lists "
-        "the "
-        "numbers, and exits with 10.",
+        "the numbers, and exits with 10.",
     .options = revert_options,
     .run_in = revert,
 };

@@ -807,7 +807,7 @@ service AuroraSchedulerManager {
   Response startRelease(1: ReleaseRequest request)
   /** Rolls the release in progress back, and drops the queued one. With a number, it applies only to that release. A revert cannot be aborted. */
   Response abortRelease(1: JobKey application, 2: i32 number, 3: string message)
-  /** Makes a release that restores the services and cron jobs of an earlier one. It goes ahead of all others. */
+  /** Makes a release that restores the services and cron jobs of an earlier one. Once its own checks have passed, it goes ahead of all others. */
   Response revertApplication(1: JobKey application, 2: i32 number, 3: string message, 4: bool evenIfBlocked, 5: bool keepDataJobs, 6: bool fullWatch)
   /** Begins to stop and forget all its jobs. `withData` also needs deleteVolume and deleteSecret for the environment. */
   Response destroyApplication(1: JobKey application, 2: bool withData, 3: bool ifExists)

@@ -199,7 +199,7 @@ static void test_what_cannot_work_is_rejected(void **state)
         { RUN "'fetch':{'url':'/a','sha256':'abc'}", "64 hexadecimal digits" },
         { IMAGE "'fetch':{'url':'/a','sha256':'" SHA "'}", "'sha256' requires 'command'" },
         { DOCKER "'volumes':'named:/a'", "both paths must be absolute" },
-        { DOCKER "'pull':'never'", "'missing' or 'always'" },
+        { DOCKER "'pull':'never'", "'missing', 'always', 'release' or 'once'" },
         { RUN "'pull':'always'", "'pull' requires 'docker' or 'image'" },
         { DOCKER "'pull':'always','executor':{'name':'e'}", "without 'executor'" },
         { IMAGE "'registry':{'secret':'a'}", "'registry' requires 'docker'" },

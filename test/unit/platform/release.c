@@ -743,15 +743,13 @@ CASE(a_revert_beside_a_service_that_is_down_stops_what_the_bad_release_has_added
     assert_string_equal(running(), "api=1 web=1");
 }
 
-CASE(an_added_service_stays_for_one_after_it_that_cannot_go_back)
+CASE(an_added_service_stops_even_if_one_after_it_cannot_go_back)
 {
     run("site=1");
     with.port = ",{'namedPort':'main'}";
     with.settings = ",'rollbackOnFailure':false";
-    EXPECT_IN(run("cache=2 site=2! later=2")->summary.p, "Job cache stays, because job site has not gone back");
-    EXPECT_IN(running(), "cache=2");
-
-    /* Once that has gone back, the other goes. */
+    EXPECT_IN(run("cache=2 site=2! later=2")->summary.p, "site stays as it is");
+    assert_null(strstr(running(), "cache"));
     revert_to(1);
     assert_string_equal(running(), "site=1");
 }
@@ -792,6 +790,24 @@ CASE(every_revert_keeps_the_size_that_a_user_has_chosen)
         revert_to(version);
     }
     assert_string_equal(running(), "web=1 web=1 web=1");
+}
+
+CASE(a_chosen_size_stays_chosen_when_the_file_takes_it_over)
+{
+    run("web=1x2");
+    scale("web", 4);
+    run("web=2x4");
+    revert();
+    assert_string_equal(running(), "web=1 web=1 web=1 web=1");
+}
+
+CASE(a_size_that_is_chosen_after_a_bad_one_outlasts_the_revert)
+{
+    run("web=1x4");
+    run("web=2");
+    scale("web", 2);
+    revert();
+    assert_string_equal(running(), "web=1 web=1");
 }
 
 CASE(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix)
@@ -1347,10 +1363,12 @@ int main(void)
         TEST(a_migration_that_breaks_a_service_before_it_fails_the_release),
         TEST(no_revert_returns_to_a_release_that_a_failed_revert_has_left),
         TEST(a_revert_beside_a_service_that_is_down_stops_what_the_bad_release_has_added),
-        TEST(an_added_service_stays_for_one_after_it_that_cannot_go_back),
+        TEST(an_added_service_stops_even_if_one_after_it_cannot_go_back),
         TEST(a_service_that_fails_while_a_later_one_is_checked_fails_the_release),
         TEST(a_service_that_needs_a_pruned_job_fails_the_release),
         TEST(every_revert_keeps_the_size_that_a_user_has_chosen),
+        TEST(a_chosen_size_stays_chosen_when_the_file_takes_it_over),
+        TEST(a_size_that_is_chosen_after_a_bad_one_outlasts_the_revert),
         TEST(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix),
         TEST(an_unchanged_file_names_each_service_that_is_down),
         TEST(a_release_fails_after_ten_minutes_without_room),

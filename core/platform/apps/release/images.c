@@ -218,8 +218,8 @@ static enum step_result refuse_moved_tag(const struct subject *u, const struct t
     const char *reason = "Its tag names another image now, and a job with data has that name.";
     struct str advice =
         arena_strf(a,
-                   "%.*s has moved. Give %.*s \"pull: release\" to take each new image, or "
-                   "\"pull: once\" to keep the present one for all jobs with that name.%s",
+                   "%.*s has moved. Give %.*s \"pull: release\" to take each new image, or \"pull: once\" to keep "
+                   "the present one. That holds for all jobs with the name, so those with data must agree.%s",
                    STR_ARG(name), STR_ARG(job), rule == TAG_TAKEN_IF_FORCED ? " --force takes it this time." : "");
     return preflight_refuse(u->s, u->f, u->j, reason, advice);
 }

@@ -14,7 +14,8 @@ enum {
 /* Of a job, in the release's present direction. */
 enum stage { NOT_BEGUN, UNDER_WAY, FINISHED };
 
-/* A wave begins when the one before it has finished. Its jobs go in the order of the file. */
+/* A wave begins when the one before it has finished, or its jobs with data have started well. Its jobs go in the order
+ * of the file. */
 enum wave {
     WAVE_DATABASES, /* on the way back */
     WAVE_DATA,      /* the same for the other services with data */
@@ -204,11 +205,21 @@ static bool awaits_service(const struct plan *p, const struct api_release_job *j
     return false;
 }
 
+/* On the way back, a job with data lasts its watch, so that it can take its other version again. No job awaits that. */
+static bool data_has_started_well(const struct plan *p, const struct api_release_job *j)
+{
+    if (p->direction == DIRECTION_ROLLBACK && j->state == API_RELEASE_JOB_STATE_IN_PROGRESS)
+        return finishes_watch(p, j);
+
+    const struct job *job = store_job(p->s->store, j->key);
+    return release_job_is_changing(j) && job && update_has_started_well(p->s, job);
+}
+
 /* For a job that has not finished. */
 static bool holds_later_jobs(const struct plan *p, const struct api_release_job *j)
 {
     /* On the way back, the version that is being replaced is bad, so only jobs with data go alone. */
-    if (p->direction != DIRECTION_FORWARD) return job_is_data_service(p->s, j->key);
+    if (p->direction != DIRECTION_FORWARD) return job_is_data_service(p->s, j->key) && !data_has_started_well(p, j);
     return execution_request(p->s, p->x)->full_watch || !forward_has_started_well(p->s, p->x, j);
 }
 
@@ -257,6 +268,15 @@ static enum step_result advance_wave(const struct plan *p, enum wave wave)
     return of_wave;
 }
 
+/* For a wave that has not finished. */
+static bool holds_next_wave(const struct plan *p, enum wave wave)
+{
+    if (wave >= WAVE_DEPLOYED || execution_request(p->s, p->x)->full_watch) return true;
+    for (const struct api_release_job *j = p->r->jobs; j < p->r->jobs + p->r->n_jobs; j++)
+        if (p->waves[j - p->r->jobs] == wave && stage_of(p, j) != FINISHED && holds_later_jobs(p, j)) return true;
+    return false;
+}
+
 /* The version that is being left must not spread while its job waits for its turn. */
 static void interrupt(const struct plan *p, struct api_release_job *j, enum wave wave)
 {
@@ -277,6 +297,11 @@ enum step_result order_advance(struct sched *s, struct execution *x, enum order_
 
     enum step_result result = STEP_DONE;
     enum wave last = scope == ORDER_DEPLOYMENTS ? WAVE_DEPLOYED : WAVE_POSTPONED;
-    for (enum wave wave = WAVE_DATABASES; wave <= last && result == STEP_DONE; wave++) result = advance_wave(&p, wave);
+    for (enum wave wave = WAVE_DATABASES; wave <= last; wave++) {
+        enum step_result own = advance_wave(&p, wave);
+        if (own == STEP_ENDED) return STEP_ENDED;
+        if (own == STEP_WAITING) result = STEP_WAITING;
+        if (result == STEP_WAITING && holds_next_wave(&p, wave)) break;
+    }
     return result;
 }

@@ -126,6 +126,21 @@ static void plan_job(struct command *c, struct call_plan *plan, const struct rel
     if (plan->is_shown) plan_missing_secrets(c->s, plan, job->task_config);
 }
 
+static struct str describe_tag(const struct tag_use *use, const struct api_release_request *request, struct str name,
+                               struct arena *a)
+{
+    /* Only the agent knows whether an image without a stored digest was built there. */
+    if (use->rule == TAG_IGNORED && use->rule_if_built != TAG_IGNORED && !use->stored.digest.n)
+        return arena_strf(a, "The release keeps the image of %.*s. It looks at the tag only if that is a local build.",
+                          STR_ARG(name));
+    if (use->rule == TAG_IGNORED)
+        return arena_strf(a, "The release keeps the image of %.*s, and does not look at its tag.", STR_ARG(name));
+
+    bool is_taken = use->rule == TAG_TAKEN || (use->rule == TAG_TAKEN_IF_FORCED && request->force);
+    return arena_strf(a, "The release looks at the tag %.*s. If that has moved, %s.", STR_ARG(name),
+                      is_taken ? "it takes the new image" : "it is refused, because a job with data has it");
+}
+
 /* Says for each name of a changed job whether the release looks at its tag. A plan pulls nothing. */
 static void plan_tags(struct command *c, struct call_plan *plan, const struct release_outlook *o)
 {
@@ -142,17 +157,8 @@ static void plan_tags(struct command *c, struct call_plan *plan, const struct re
         struct tag_use use = tag_survey(c->s, request, before, name);
         if (!use.is_due || !use.stored.id.n) continue;
 
-        enum tag_rule rule = use.stored.digest.n ? use.rule : use.rule_if_built;
-        bool is_taken = rule == TAG_TAKEN || (rule == TAG_TAKEN_IF_FORCED && request->force);
-        if (rule == TAG_IGNORED)
-            plan_note(
-                c, plan, API_PLAN_STEP_KIND_KEEP,
-                arena_strf(c->a, "The release keeps the image of %.*s, and does not look at its tag.", STR_ARG(name)));
-        else
-            plan_note(
-                c, plan, API_PLAN_STEP_KIND_CHANGE,
-                arena_strf(c->a, "The release looks at the tag %.*s. If that has moved, %s.", STR_ARG(name),
-                           is_taken ? "it takes the new image" : "it is refused, because a job with data has it"));
+        plan_note(c, plan, use.rule == TAG_IGNORED ? API_PLAN_STEP_KIND_KEEP : API_PLAN_STEP_KIND_CHANGE,
+                  describe_tag(&use, request, name, c->a));
     }
 }
 

@@ -61,7 +61,7 @@ static enum tag_rule find_rule(struct sched *s, const struct api_release_request
     }
 
     /* One name is one image, so its jobs must agree. */
-    *ret_untold = keeper && taker ? keeper : untold;
+    *ret_untold = keeper && taker ? taker : untold;
     if (keeper) return taker ? TAG_REFUSED : TAG_IGNORED;
     if (!untold) return TAG_TAKEN;
     return has_routes ? TAG_TAKEN_IF_FORCED : TAG_REFUSED;
