@@ -556,15 +556,17 @@ static void give_way_to_instance(struct sched *s, const struct job *j)
     }
 }
 
-bool surge_retire(struct sched *s, const struct job *j)
+bool surge_retire(struct sched *s, const struct job *j, const struct config *unawaited)
 {
     if (!j->n_extra || drain_wants_extras(s, find(s, j))) return false;
     if (!gate_knows_what_runs(s, j)) return true;
     remove_surplus(s, j);
 
     struct task_list extras = surge_extras(s, j);
-    for (uint32_t i = 0; i < extras.n; i++)
-        if (extras.v[i]->status == API_SCHEDULE_STATUS_KILLING && !task_has_handed_over(extras.v[i])) return true;
+    for (uint32_t i = 0; i < extras.n; i++) {
+        const struct task *t = extras.v[i];
+        if (t->status == API_SCHEDULE_STATUS_KILLING && !task_has_handed_over(t) && t->config != unawaited) return true;
+    }
     return false;
 }
 

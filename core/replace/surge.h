@@ -71,9 +71,9 @@ struct task_list surge_extras(struct sched *s, const struct job *j);
 int32_t surge_free_number(const struct job *j);
 void surge_remove(struct sched *s, const struct task *extra);
 /* For an update or a restart that needs them no more: removes the extras that it can. Returns whether some are shutting
- * down; the caller then looks again after SURGE_RETIRE_MS. */
+ * down; the caller then looks again after SURGE_RETIRE_MS. Those with the config `unawaited`, or NULL, do not count. */
 enum { SURGE_RETIRE_MS = 250 };
-bool surge_retire(struct sched *s, const struct job *j);
+bool surge_retire(struct sched *s, const struct job *j, const struct config *unawaited);
 /* Appends a sentence about an extra that is not available, if there is one. Returns whether there is. */
 bool surge_describe(const struct sched *s, const struct job *j, struct buf *out);
 

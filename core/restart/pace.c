@@ -387,7 +387,7 @@ static enum gate_verdict restart_next(struct sched *s, struct pacer *p, const st
 /* Restarts as many instances of the batch as the engine and the step allow. Returns whether the restart has changed. */
 static bool fill_batch(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
-    if (r->without_surge.p) (void)surge_retire(s, j);
+    if (r->without_surge.p) (void)surge_retire(s, j, NULL);
 
     struct arena *a = &s->step.scratch;
     struct ranges begun = { 0 };
@@ -469,8 +469,10 @@ static bool advance(struct sched *s, struct pacer *p, const struct job *j, struc
     if (r->is_rebalance && !r->cause.p) return has_changed || rebalance_next(s, p, j, r);
 
     if (!r->n_waiting && !r->n_failed) {
-        /* The job has its size again when the restart ends, unless the caller's time is limited. */
-        if (r->uses_surge && surge_retire(s, j) && !r->due_ms) {
+        /* The job has its size again when the restart ends, unless the caller's time is limited. In an application,
+         * nobody waits for the exit of an extra. */
+        const struct task *last = watches_once(s, j, r) ? store_job_previous(j, NULL) : NULL;
+        if (r->uses_surge && surge_retire(s, j, last ? last->config : NULL) && !r->due_ms) {
             pacer_look_within(s, p, SURGE_RETIRE_MS);
             return has_changed;
         }

@@ -142,7 +142,9 @@ static void on_retire(struct sched *s, struct sched_timer *t)
 
 bool extras_retire(struct sched *s, struct updater *u)
 {
-    if (!u->surge || !surge_retire(s, updater_job(s, u))) return false;
+    /* A release does not wait for the exit of an extra that has its version. */
+    bool is_released = u->forward && u->watch_stage != WATCH_OF_EACH && !u->canaries;
+    if (!u->surge || !surge_retire(s, updater_job(s, u), is_released ? u->version : NULL)) return false;
     sched_timer_set(s, &u->extras.retire, TIMER_NEEDS_FRAMEWORK, SURGE_RETIRE_MS, on_retire);
     return true;
 }

@@ -257,7 +257,7 @@ CASE(the_next_release)
     release(BATCH("migrate", 2) SITE(2) WORKERS(2, 1) BATCH("smoke", 2));
     expect_trace("release 2: deploying, migrate: in_progress, + migrate/0 v2, migrate: done, site: in_progress, "
                  "+ site/1 v2, worker: in_progress, - worker/0 v1, + worker/0 v2, - site/0 v1, + site/0 v2, "
-                 "- site/1 v2, site: done, worker: done, smoke: in_progress, + smoke/0 v2, smoke: done, "
+                 "site: done, - site/1 v2, worker: done, smoke: in_progress, + smoke/0 v2, smoke: done, "
                  "release 2: succeeded");
 }
 
@@ -266,7 +266,7 @@ CASE(a_worker_before_the_site)
     release(WORKERS(1, 1) SITE(1));
     release(WORKERS(2, 1) SITE(2));
     expect_trace("release 2: deploying, worker: in_progress, - worker/0 v1, + worker/0 v2, site: in_progress, "
-                 "+ site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, worker: done, "
+                 "+ site/1 v2, - site/0 v1, + site/0 v2, site: done, - site/1 v2, worker: done, "
                  "release 2: succeeded");
 }
 
@@ -275,7 +275,7 @@ CASE(a_new_database_version)
     release(DATABASE(1) SITE(1));
     release(DATABASE(2) SITE(2));
     expect_trace("release 2: deploying, db: in_progress, - db/0 v1, + db/0 v2, site: in_progress, + site/1 v2, "
-                 "db: done, - site/0 v1, + site/0 v2, - site/1 v2, site: done, release 2: succeeded");
+                 "db: done, - site/0 v1, + site/0 v2, site: done, release 2: succeeded");
 }
 
 CASE(a_pruned_job_stops_last)
@@ -284,8 +284,8 @@ CASE(a_pruned_job_stops_last)
     begin_trace();
     send_file(SITE(2), (struct api_release_request){ .has_prune = true, .prune = true });
     finish();
-    expect_trace("release 2: deploying, site: in_progress, + site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, "
-                 "site: done, worker: in_progress, - worker/0 v1, worker: done, release 2: succeeded");
+    expect_trace("release 2: deploying, site: in_progress, + site/1 v2, - site/0 v1, + site/0 v2, site: done, "
+                 "worker: in_progress, - worker/0 v1, worker: done, release 2: succeeded");
 }
 
 /* ---------------- failures ---------------- */
@@ -312,10 +312,10 @@ CASE(a_smoke_test_fails)
     w.broken = "smoke v2";
     release(DATABASE(2) SITE(2) WORKERS(2, 1) BATCH("smoke", 2));
     expect_trace("release 2: deploying, db: in_progress, - db/0 v1, + db/0 v2, site: in_progress, + site/1 v2, "
-                 "db: done, worker: in_progress, + worker/0 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, "
+                 "db: done, worker: in_progress, + worker/0 v2, - site/0 v1, + site/0 v2, site: done, - site/1 v2, "
                  "worker: done, smoke: in_progress, + smoke/0 v2, db: kept, smoke: failed, release 2: rolling_back, "
-                 "site: rolling_back, + site/1 v1, - site/0 v2, + site/0 v1, - site/1 v1, site: rolled_back, "
-                 "worker: rolling_back, - worker/0 v2, worker: rolled_back, release 2: failed");
+                 "site: rolling_back, + site/1 v1, - site/0 v2, + site/0 v1, site: rolled_back, "
+                 "worker: rolling_back, - worker/0 v2, worker: rolled_back, - site/1 v1, release 2: failed");
 }
 
 CASE(a_first_release_fails)
@@ -337,9 +337,9 @@ CASE(an_abort)
     begin_trace();
     call("abortRelease", "");
     finish();
-    expect_trace("release 2: rolling_back, worker: rolling_back, - worker/0 v2, site: rolling_back, + site/1 v1, "
-                 "+ worker/0 v1, worker: rolled_back, - site/0 v2, + site/0 v1, - site/1 v1, site: rolled_back, "
-                 "release 2: aborted");
+    expect_trace("release 2: rolling_back, worker: rolling_back, - worker/0 v2, site: rolling_back, + worker/0 v1, "
+                 "worker: rolled_back, - site/1 v2, + site/1 v1, - site/0 v2, + site/0 v1, site: rolled_back, "
+                 "- site/1 v1, release 2: aborted");
 }
 
 CASE(the_update_of_a_broken_service_fails)
@@ -350,7 +350,7 @@ CASE(the_update_of_a_broken_service_fails)
     pass(10 * SECOND);
     release(WORKERS(2, 1) SITE(2) BATCH("cleanup", 2));
     expect_trace("release 2: deploying, worker: in_progress, + worker/0 v2, worker: kept, site: in_progress, "
-                 "+ worker/0 v1, + site/1 v2, - site/0 v1, + site/0 v2, - site/1 v2, site: done, release 2: failed");
+                 "+ worker/0 v1, + site/1 v2, - site/0 v1, + site/0 v2, site: done, release 2: failed");
 }
 
 /* ---------------- reverts ---------------- */
@@ -361,8 +361,8 @@ CASE(a_revert)
     release(DATABASE(2) BATCH("migrate", 2) SITE(2) WORKERS(2, 1));
     revert();
     expect_trace("release 3: deploying, db: in_progress, - db/0 v2, + db/0 v1, site: in_progress, + site/1 v1, "
-                 "db: done, - site/0 v2, + site/0 v1, - site/1 v1, site: done, worker: in_progress, - worker/0 v2, "
-                 "worker: done, release 3: succeeded");
+                 "db: done, - site/0 v2, + site/0 v1, site: done, worker: in_progress, - worker/0 v2, worker: done, "
+                 "- site/1 v1, release 3: succeeded");
 }
 
 CASE(a_revert_ends_a_release)
@@ -383,9 +383,9 @@ CASE(a_database_does_not_start_with_its_earlier_version)
     release(DATABASE(2) SITE(2));
     w.broken = "db v1";
     revert();
-    expect_trace("release 3: deploying, db: in_progress, - db/0 v2, + db/0 v1, db: rolling_back, + db/0 v2, "
-                 "db: failed, site: in_progress, + site/1 v1, - site/0 v2, + site/0 v1, - site/1 v1, site: done, "
-                 "release 3: failed");
+    expect_trace("release 3: deploying, - site/1 v2, db: in_progress, - db/0 v2, + db/0 v1, db: rolling_back, "
+                 "+ db/0 v2, db: failed, site: in_progress, + site/1 v1, - site/0 v2, + site/0 v1, site: done, "
+                 "- site/1 v1, release 3: failed");
 }
 
 CASE(a_revert_does_not_guess_after_a_release_that_changed_nothing)
@@ -436,7 +436,7 @@ CASE(a_fix_passes_a_rollback_that_awaits_a_busy_worker)
     start(BRISK_SITE(3) SLOW_WORKER(3));
     assert_in_range(seconds_until("site: done"), 10, 20);
     expect_trace("release 3: queued, worker: rolled_back, release 2: aborted, site: in_progress, "
-                 "release 3: deploying, + site/1 v3, - site/0 v1, + site/0 v3, - site/1 v3, site: done");
+                 "release 3: deploying, + site/1 v3, - site/0 v1, + site/0 v3, site: done, - site/1 v3");
 }
 
 CASE(one_crash_before_a_release_does_not_cancel_its_rollback)
@@ -461,7 +461,7 @@ CASE(a_crash_late_in_the_watch_rolls_the_next_service_back_too)
     model_exit(m, process_of("worker/0"), RIG_FAILED);
     finish();
     expect_trace("worker: rolling_back, release 2: rolling_back, site: rolling_back, + worker/0 v1, + site/1 v1, "
-                 "- site/0 v2, + site/0 v1, - site/1 v1, site: rolled_back, worker: rolled_back, release 2: failed");
+                 "- site/0 v2, + site/0 v1, site: rolled_back, - site/1 v1, worker: rolled_back, release 2: failed");
 }
 
 /* ---------------- times ---------------- */

@@ -905,7 +905,8 @@ static int64_t time_of_success_ms(struct shop *shop)
 
 #define DATA "data: {size: 100}"
 
-/* With a whole watch for each task, these three releases take 473 s, and their reverts 314 s. */
+/* The web service is watched for 30 s, and then the worker for 45 s. A revert has one watch, of 45 s. Beside those,
+ * three migrations take 15 s, the web service starts twice in 32 s, and each of its stops is delayed by 10 s. */
 static void a_version_is_watched_once(void **state)
 {
     (void)state;
@@ -923,8 +924,8 @@ static void a_version_is_watched_once(void **state)
         model_free(shop.m);
     }
     print_message("the releases take %d ms, and the reverts %d ms\n", (int)releases_ms, (int)reverts_ms);
-    assert_in_range(releases_ms, 3 * (30 + 45) * SECOND, 473 * SECOND * 3 / 4);
-    assert_in_range(reverts_ms, 1, 314 * SECOND * 3 / 4);
+    assert_in_range(releases_ms, 3 * (30 + 45) * SECOND, (3 * (30 + 45) + 15 + 32 + 15) * SECOND);
+    assert_in_range(reverts_ms, 3 * 45 * SECOND, (3 * (30 + 10) + 2 * 32 + 15) * SECOND);
 }
 
 static const struct api_task_config *database_config(struct shop *shop)
@@ -978,7 +979,7 @@ static void a_move_waits_for_the_migration(void **state)
     open_shop(&shop, SECOND);
     struct model *m = shop.m;
     send_shop(&shop, 1, 1, DATA);
-    model_run(m, 30 * SECOND);
+    model_run(m, 50 * SECOND);
     const struct model_process *db = model_process(m, STR("web/prod/j1/0"));
     assert_non_null(model_process(m, STR("web/prod/j2/0")));
 

@@ -31,7 +31,7 @@ static struct {
     int batch_size, max_total_failures, max_per_instance_failures, watch_secs, interval_secs;
     const char *config;
     bool strict, fail_on_give_up, force, open_browser, dry_run, abort, if_outdated;
-    bool has_batch_size, has_watch;
+    bool has_batch_size, has_watch, has_interval;
 } o = { .batch_size = 1, .watch_secs = DEFAULT_WATCH_SECS, .interval_secs = 3 };
 
 /* "90" or "1m30s" */
@@ -55,6 +55,7 @@ static bool parse_watch(const char *text, void *to, struct buf *why)
 
 static bool parse_interval(const char *text, void *to, struct buf *why)
 {
+    o.has_interval = true;
     return parse_count(as_seconds(text), to, why);
 }
 
@@ -81,7 +82,7 @@ static const struct option options[] = {
     VALUE("max-per-instance-failures", 0, "N", parse_int, &o.max_per_instance_failures,
           "retry a failing instance up to N times (default: 0)"),
     VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_interval, &o.interval_secs,
-          "seconds between status checks (default: 3)"),
+          "seconds between status checks (default: 0.5, and with Java Aurora 3)"),
     FLAG("strict", 0, &o.strict, "restart nothing if one of the instances is not active"),
     FLAG("fail-on-give-up", 0, &o.fail_on_give_up, "exit with 4 if the restart gives up, as is the default"),
     GROUP(blocked_options),
@@ -345,7 +346,9 @@ static enum status restart_all(struct cluster *c, const struct job_key *chosen, 
 {
     if (!o.has_watch) adopt_watch_of_job(c, chosen->n_instances);
     struct api_restart_settings settings = chosen_settings();
-    enum status st = rolling_restart_run(c, &o.key, &settings, (int64_t)o.interval_secs * 1000, ret);
+    enum { POLL_MS = 500 };
+    int64_t poll_ms = o.has_interval ? (int64_t)o.interval_secs * 1000 : POLL_MS;
+    enum status st = rolling_restart_run(c, &o.key, &settings, poll_ms, ret);
     return !st && ret->is_unsupported ? pace_restart(c, chosen, ret) : st;
 }
 

@@ -146,6 +146,14 @@ static void add_obstacles(struct buf *out, struct cluster *c, const struct api_r
     }
 }
 
+/* Whether the release waits for a watch whose end the user has been told. */
+static bool is_in_shown_watch(const struct follower *f, const struct api_release *r)
+{
+    for (uint32_t i = 0; i < r->n_jobs && i < MAX_JOBS && !r->remedy.n; i++)
+        if (f->has_shown_watch[i] && r->jobs[i].watch_left_ms) return true;
+    return false;
+}
+
 static void show_wait(struct follower *f, const struct api_release *r, struct arena *a)
 {
     if (!r->waiting_for.n) return;
@@ -154,6 +162,7 @@ static void show_wait(struct follower *f, const struct api_release *r, struct ar
         f->wait_ms = client_now_ms();
         f->has_shown_wait = false;
     }
+    if (is_in_shown_watch(f, r)) f->wait_ms = client_now_ms();
 
     bool is_due = client.verbose || r->state == API_RELEASE_STATE_QUEUED ||
                   client_real_time(client_now_ms() - f->wait_ms) >= QUIET_DEPLOYMENT_MS || timeout_left_us() <= 0;

@@ -324,8 +324,9 @@ static bool may_fail(struct pair *p, const struct action *a)
     bool is_ended = says(a, "has ended it") || says(a, "for a revert or a restore");
     if (is_ended) return (is(other, revert) || is(other, restore)) && !is(a, revert) && !is(a, restore);
 
-    /* A revert overtakes a release, and a queued release replaces another. */
-    if (own & DEPLOYS) return is(other, revert) || (others & DEPLOYS && says(a, "replaced"));
+    /* A revert overtakes a release. A queued release replaces another, and passes the watch of a revert. */
+    bool is_passed = is(a, revert) && says(a, "has begun before its watch had ended");
+    if (own & DEPLOYS) return is(other, revert) || (others & DEPLOYS && (says(a, "replaced") || is_passed));
 
     /* A restart ends when an update of its job begins. Workers do not start while the database is down. */
     if (is(a, scaling)) return is(other, revert) || others & STOPS_DB;

@@ -46,6 +46,7 @@ void execution_claim_lock(struct sched *s, struct execution *x)
 {
     const struct api_release *r = x->release;
     x->op.claim = (struct lock_claim){ .rank = r->reverts_to ? LOCK_RECOVERY : LOCK_PLANNED,
+                                       .scope = release_scope(s, r, execution_request(s, x)),
                                        .key = x->op.record.application,
                                        .application = lock_application(r->application),
                                        .noun = arena_textf(&x->op.arena, "release %d", r->number),

@@ -128,9 +128,9 @@ enum step_result execution_review_waits(struct sched *s, struct execution *x)
     else if (!x->idle_since_ms)
         x->idle_since_ms = s->mono_ms;
 
-    /* A job that was blocked may go on by itself. */
+    /* A job that was blocked may go on by itself, and so does an update under a new leader. */
     if (!x->idle_since_ms || s->mono_ms - x->idle_since_ms < IDLE_MS) {
-        if (x->op.claim.state == LOCK_ABSENT) (void)execution_has_lock(s, x);
+        if (x->op.claim.state == LOCK_ABSENT || execution_has_begun(x)) (void)execution_has_lock(s, x);
         return STEP_WAITING;
     }
 
