@@ -189,7 +189,8 @@ def parse_table(source: str) -> list[Field]:
         if not row:
             raise ValueError(f"cannot parse FIELD({arguments})")
         options = {name: c_value(value) for name, value in re.findall(rf"\.(\w+) =\s+({LITERALS}|[-\w.]+)", row[4])}
-        fields.append(Field(section, c_value(row[1]), row[2], c_value(row[3]), options))
+        kind = "duration" if row[2] == "watch" else row[2]  # they differ only in their defaults
+        fields.append(Field(section, c_value(row[1]), kind, c_value(row[3]), options))
     return fields
 
 
