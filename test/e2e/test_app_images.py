@@ -87,12 +87,12 @@ class ImageCase(Case):
         self.name = self.id().rpartition(".")[2][-20:].strip("_").replace("_", "-")
         self.application = f"{self.ROLE}/prod/{self.name}"
 
-    def release(self, image, *options, status=0, before=(), **fields):
+    def release(self, image, *options, status=0, before=(), verb="run", **fields):
         """The edition "broken" exits at once."""
         job = {"job": self.application, "docker": {"image": image}, "cpus": 0.05, "ram": 32, "update": {"watch": "3s"},
                "command": "! grep broken /etc/edition && exec sleep 9999", **fields}
         text = json.dumps({"application": self.application, "jobs": [*before, job]})
-        done = self.aurora("job", "run", *options, "-", stdin=text.encode(), status=status)
+        done = self.aurora("job", verb, *options, "-", stdin=text.encode(), status=status)
         return (done.stdout + done.stderr).decode()
 
     def revert(self, *options, status=0):
@@ -133,12 +133,32 @@ class MovingTags(ImageCase):
         image, data = self.push("one"), {"size": 10, "mount": "/srv"}
         migration = {"job": f"{self.application}-up", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
                      "service": False, "command": "grep one /etc/edition"}
-        self.release(image, before=[migration], data=data)
+        self.release(image, before=[migration], data=data, pull="once")
         ENGINE.run("pull", self.push("two"))
-        self.release(image, "--force", before=[migration], data=data)
-        self.release(image, "--force", before=[migration], data=data, env={"V": "2"})
+        self.release(image, "--force", before=[migration], data=data, pull="once")
+        self.release(image, "--force", before=[migration], data=data, pull="once", env={"V": "2"})
         self.aurora("job", "restart", self.application)
         self.assertEqual(self.edition(), "one")
+
+    @in_ci
+    def test_a_job_with_data_must_be_told_about_a_moved_tag(self):
+        image, data = self.push("old build"), {"size": 10, "mount": "/srv"}
+        self.release(image, data=data)
+        before = self.running(self.name)
+        plan = self.release(image, data=data, env={"V": "2"}, verb="plan", status=None)
+        self.assertIn(f"looks at the tag {image}. If that has moved, it is refused", plan)
+        self.release(image, data=data, pull="release")
+        self.release(image, data=data)
+        self.assertEqual(self.running(self.name), before)
+
+        self.push("new build")
+        for options in [], ["--force"]:
+            refusal = self.release(image, *options, data=data, env={"V": "2"}, status=4)
+            self.assertRegex(refusal, '(?s)No job was changed.*"pull: release".*"pull: once"')
+        self.assertEqual(self.running(self.name), before)
+
+        self.assertIn("with the new image of its tag", self.release(image, data=data, env={"V": "2"}, pull="release"))
+        self.assertEqual(self.edition(), "new build")
 
     @extended
     def test_a_site_with_data_takes_the_tag_only_by_force(self):
@@ -147,7 +167,7 @@ class MovingTags(ImageCase):
         image = self.push("of the wiki")
         self.release(image, **site)
         self.push("of the new wiki")
-        self.release(image, env={"V": "2"}, **site)
+        self.assertIn("--force takes it this time", self.release(image, env={"V": "2"}, status=4, **site))
         self.assertEqual(self.edition(), "of the wiki")
         self.release(image, "--force", env={"V": "2"}, **site)
         self.assertEqual(self.edition(), "of the new wiki")

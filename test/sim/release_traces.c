@@ -411,6 +411,24 @@ CASE(a_revert_waits_for_no_job_that_it_has_not_changed)
     assert_in_range(seconds_until("- site/0 v2"), 1, 5);
 }
 
+static bool lacks_secret(void *observer, struct str name)
+{
+    (void)observer, (void)name;
+    return true;
+}
+
+CASE(a_revert_that_cannot_begin_ends_no_release)
+{
+    release(JOB("site", 1, ROUTED ", secrets: {KEY: key}"));
+    start(SITE(2));
+    await_line("+ site/1 v2");
+    m->hooks.lacks_secret = lacks_secret;
+    begin_trace();
+    call("revertApplication", ",'number':1");
+    await_line("release 2: succeeded");
+    expect_trace("release 3: queued, release 3: failed, - site/0 v1, + site/0 v2, site: done, release 2: succeeded");
+}
+
 CASE(visitors_do_not_wait_for_the_watch_of_a_database_that_goes_back)
 {
 #define UNCHECKED_DATABASE(version) JOB("db", version, ", data: {size: 100}")
@@ -537,6 +555,7 @@ int main(int argc, char **argv)
         TEST(a_database_does_not_start_with_its_earlier_version),
         TEST(a_revert_does_not_guess_after_a_release_that_changed_nothing),
         TEST(a_revert_waits_for_no_job_that_it_has_not_changed),
+        TEST(a_revert_that_cannot_begin_ends_no_release),
         TEST(visitors_do_not_wait_for_the_watch_of_a_database_that_goes_back),
         TEST(a_fix_passes_a_rollback_that_awaits_a_busy_worker),
         TEST(one_crash_before_a_release_does_not_cancel_its_rollback),
