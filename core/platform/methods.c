@@ -48,7 +48,7 @@ const struct method platform_methods[API_METHODS] = {
            .run = cmd_delete_volume_backups),
     WRITES(RESTORE_VOLUME, .job = "job",
            .optional = "instance shared source sourceInstance stop description rehearse copiedMs prefersNewDump",
-           .excludes_java = true, .run = cmd_restore_volume),
+           .excludes_java = true, .has_plan = true, .run = cmd_restore_volume),
     WRITES(EXPORT_VOLUME, .job = "job", .optional = "volumeId stop live shared copyId", .excludes_java = true,
            .run = cmd_export_data),
     WRITES(IMPORT_VOLUME, .job = "job", .optional = "stop description shared foreignDump preset", .excludes_java = true,
