@@ -86,6 +86,7 @@ static const void *filter_transfer(const struct read_filter *f, const struct api
     struct api_volume_transfer *copy = shallow_copy(t, sizeof(*t), a);
     if (t->phase == API_TRANSFER_PHASE_FAILED) hide_details(&copy->message);
     hide_details(&copy->warning);
+    hide_details(&copy->lacks);
     return copy;
 }
 

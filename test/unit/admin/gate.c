@@ -1,6 +1,7 @@
 /* Who has sent a request, and who may do what, over real connections. */
 #include "admin/api/http/gate.h"
 
+#include "admin/api/auth/reads.h"
 #include "admin/api/rpc/exchange.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
@@ -401,15 +402,35 @@ static void test_flags(void **state)
     assert_non_null(strstr(buf_cstr(&f->err), "cannot read "));
 }
 
+static void test_names_of_files(void **state)
+{
+    struct fixture *f = *state;
+    start(f, INI, "-private_reads=true");
+    struct api_job_key job = { STR("ads"), STR("prod"), STR("db") };
+    struct api_volume_transfer backup = { .job = &job, .warning = STR("./a changed"), .lacks = STR("./b is locked") };
+    struct arena a = { 0 };
+
+    struct read_filter *owner = read_filter_new(f->auth, STR("root"), method_by_id(API_METHOD_LIST_VOLUMES));
+    assert_ptr_equal(read_filter_apply(owner, &api_volume_transfer_desc, &backup, &a), &backup);
+    read_filter_free(owner);
+
+    struct read_filter *stranger = read_filter_new(f->auth, STR("bob"), method_by_id(API_METHOD_LIST_VOLUMES));
+    const struct api_volume_transfer *shown = read_filter_apply(stranger, &api_volume_transfer_desc, &backup, &a);
+    assert_string_equal(shown->warning.p, "the details need the permission to read the data");
+    assert_string_equal(shown->lacks.p, shown->warning.p);
+    read_filter_free(stranger);
+    arena_release(&a);
+}
+
 #define GATE_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        GATE_TEST(test_who),           GATE_TEST(test_hashed),    GATE_TEST(test_client_goes_while_it_waits),
-        GATE_TEST(test_too_many_wait), GATE_TEST(test_reload),    GATE_TEST(test_reload_during_a_login),
-        GATE_TEST(test_every_method),  GATE_TEST(test_job_roles), GATE_TEST(test_flags),
-        GATE_TEST(test_gradual_drain),
+        GATE_TEST(test_who),           GATE_TEST(test_hashed),         GATE_TEST(test_client_goes_while_it_waits),
+        GATE_TEST(test_too_many_wait), GATE_TEST(test_reload),         GATE_TEST(test_reload_during_a_login),
+        GATE_TEST(test_every_method),  GATE_TEST(test_job_roles),      GATE_TEST(test_flags),
+        GATE_TEST(test_gradual_drain), GATE_TEST(test_names_of_files),
     };
     return cmocka_run_group_tests_name("admin/api/http: gate", tests, NULL, NULL);
 }
