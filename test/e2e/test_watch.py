@@ -25,7 +25,7 @@ class WatchTest(Case):
 
     def test_a_pass_is_evidence_at_once(self):
         for edition in "12":
-            site = {**SLOW_START, "env": {"EDITION": edition}, "update": {"watch": "6s"}}
+            site = {**SLOW_START, "env": {"EDITION": edition}, "update": {"watch": "9s"}}
             output = self.release("prod/shop", {"site": site})
             self.assertRegex(output, r"The new version of www-data/prod/site runs. It is watched for \ds more")
             self.assertNotIn("app abort", output)

@@ -8,6 +8,7 @@
 #include "admin/client/lib/wait.h"
 #include "core/base/limits.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/update_watch.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -107,11 +108,11 @@ static void show_jobs(struct follower *f, const struct api_release *r)
 
 static void show_watches(struct follower *f, const struct api_release *r)
 {
-    enum { SHOWN_WATCH_MS = 2500 }; /* a shorter one is over before the line has been read */
     const char *version = r->reverts_to || r->failure ? "earlier" : "new";
     for (uint32_t i = 0; i < r->n_jobs && i < MAX_JOBS; i++) {
         const struct api_release_job *j = &r->jobs[i];
-        if (j->watch_left_ms < SHOWN_WATCH_MS || f->has_shown_watch[i]) continue;
+        /* A task that only has to start well is not worth a line. */
+        if (j->watch_left_ms <= STARTUP_WATCH_MS || f->has_shown_watch[i]) continue;
         f->has_shown_watch[i] = true;
 
         const char *job = job_key_text(j->key, &client.arena).p, *left = duration_text((j->watch_left_ms + 500) / 1000);
