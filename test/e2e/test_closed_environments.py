@@ -239,7 +239,7 @@ class Scenario(AddressCluster):
             install_build(machine, Path(build_release(RELEASES[-1])))
         self.type(upgrade)
         self.assertIn("build.version 0.11.0", self.type("curl -s --netrc-file ~/.aurora/passwords 127.0.0.1:8081/vars"))
-        wait_until(lambda: "No job needs attention" in self.type(status, check=False), DEADLINE_S, pause=2)
+        wait_until(lambda: "No problems." in self.type(status, check=False), DEADLINE_S, pause=2)
         self.assertEqual(before, {key: one["Id"] for key, (_, one) in self.containers().items() if key in CALLERS})
         self.check_wall()
         self.release("earlier")

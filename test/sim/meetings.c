@@ -242,11 +242,12 @@ static void a_fix_waits_behind_a_stuck_release_until_that_is_aborted(void **stat
     await_success(shop, fix);
 }
 
-/* Returns the restore, which has found the database without a task, and waits for a revert that needs the database. */
+/* Returns the restore, which has found the database without a task, and waits for a revert that changes the database. */
 static struct model_transfer *restore_during_revert(struct shop *shop, const char *stop)
 {
     struct model *m = shop->m;
     struct api_job_key db = { STR("web"), STR("prod"), STR("j1") };
+    await_success(shop, shop_send(shop, 2, 2, false));
     pass(shop, MINUTE);
     model_exit_now(m, model_process(m, STR("web/prod/j1/0")), MESOS_FAILED);
     while (transfer_writer(m->rig.s, &db, 0)) shop_tick(shop);
