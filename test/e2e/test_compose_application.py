@@ -219,7 +219,7 @@ class Application(TaskClientTest):
         for deploy, expected in (({}, {"surge": 0}), ({"replicas": 3}, {"surge": 0, "batch": 3}),
                                  ({"replicas": 3, "update_config": {"order": "start-first"}}, {"surge": 1})):
             self.load(f"--host={HOST}", web={"ports": [80], "deploy": deploy})
-            self.assertEqual(self.jobs["web"]["update"], {"watch": "10s", **expected})
+            self.assertEqual(self.jobs["web"]["update"], expected)
 
     def test_backups(self):
         def stores(image, path, **more):

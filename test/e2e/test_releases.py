@@ -168,6 +168,7 @@ class PasswordsTest(unittest.TestCase):
 REMOVED = {f"schema {field}": field.partition(".")[2]
            for field in ("EdgeState.takesStrayErrors", "EdgeState.takesUnreachablePorts", "AddressState.takesReports",
                          "AddressState.takesUnconfinedTasks")}
+REMOVED["exit 0 aurora app revert www/prod/store"] = "`app revert` without `--to` after a release that changed no config"
 
 
 def recorded_interface():
@@ -189,7 +190,8 @@ class InterfaceTest(unittest.TestCase):
 
         of_clients = {fact for fact in recorded_interface() if re.match(r"(exit \d+|field) aurora(_admin)? ", fact)}
         self.assertGreater(len(of_clients), 100)
-        self.assertEqual(of_clients - observe(build), set())
+        removed = set() if "aurora-scheduler" in programs else of_clients & REMOVED.keys()
+        self.assertEqual(of_clients - observe(build), removed)
 
     @extended
     def test_the_last_client_works_with_this_scheduler(self):
