@@ -66,7 +66,8 @@ class AppTest(unittest.TestCase):
         named = r'(?s)keeps the password of shop.example.com.*does not restore "allow: c/\*"'
         plan = self.aurora(f"app revert --dry-run {APP}")
         self.assertRegex(plan, named)
-        self.assertIn("release 1.\nwww/prod/web would change.\nwww/prod/worker would stay as it is.", plan)
+        self.assertIn("release 1.\nwww/prod/web would change. It has 1 instance.\nwww/prod/worker would stay as it is.",
+                      plan)
         self.assertNotIn("a/b", plan)
         self.assertIsNone(self.state(4))
 

@@ -28,10 +28,9 @@ CLIENT_COMMANDS = """job create www/prod/cli job.json; job create www/prod/cli j
     update info www/prod/rolled --json; update pause www/prod/none; cron show www/prod/nightly;
     cron start www/prod/none; quota get local/www --json; job nothing; job create""".split(";")
 APPLICATION_COMMANDS = """job plan store1.json --json; job run store1.json --json; job run store2.json;
-    job run store2.json --force; app list --json; app status www/prod/store --json; app history www/prod/store --json;
-    app revert www/prod/store; app revert www/prod/store --to 1; job run failing.json; app list --json;
-    app status www/prod/store --json; app history www/prod/store --json; app revert --to 1 www/prod/store;
-    app revert www/prod/none;
+    app list --json; app status www/prod/store --json; app history www/prod/store --json; job run store2.json --force;
+    app revert www/prod/store; job run failing.json; app list --json; app status www/prod/store --json;
+    app history www/prod/store --json; app revert --to 1 www/prod/store; app revert www/prod/none;
     job restart www/prod/front; job scale www/prod/front 2; job stop www/prod/front; job start www/prod/front;
     status --json; agent list --json; route list --json; volume list --json; volume backup www/prod/front/0;
     app destroy www/prod/store; app destroy www/prod/store --yes --json""".split(";")
