@@ -60,9 +60,13 @@ class Nomad:
 
 
 class Workstation:
-    """One Nomad that is both server and client, and runs commands with raw_exec. It needs root."""
+    """One Nomad that is both server and client, and runs commands with raw_exec, or containers. It needs root."""
+    # The Docker is shared, so Nomad must remove neither images nor the containers of others.
+    DRIVERS = {"raw_exec": {"enabled": True},
+               "docker": {"gc": [{"image": False, "dangling_containers": [{"enabled": False}]}]}}
 
-    def __init__(self, program):
+    def __init__(self, program, driver="raw_exec"):
+        self.driver = driver
         self.directory = tempfile.TemporaryDirectory()
         os.chmod(self.directory.name, 0o755)
         self.server = Server(program, self.directory.name, 0)
@@ -73,8 +77,8 @@ class Workstation:
     def __enter__(self):
         # These fingerprinters would ask the metadata services of cloud providers, and Vault.
         options = {"fingerprint.denylist": "env_aws,env_azure,env_digitalocean,env_gce,consul,vault",
-                   "driver.allowlist": "raw_exec"}
-        self.server.start([self.server], plugin={"raw_exec": {"config": {"enabled": True}}},
+                   "driver.allowlist": self.driver}
+        self.server.start([self.server], plugin={self.driver: {"config": self.DRIVERS[self.driver]}},
                           client={"enabled": True, "network_interface": "lo", "cpu_total_compute": 64000,
                                   "memory_total_mb": 65536, "gc_max_allocs": 1000, "options": options})
         return self
@@ -93,7 +97,7 @@ class Workstation:
         self.versions[name] = self.versions.get(name, -1) + 1
 
     def is_idle(self):
-        return any(n["Status"] == "ready" and n["Drivers"].get("raw_exec", {}).get("Healthy")
+        return any(n["Status"] == "ready" and n["Drivers"].get(self.driver, {}).get("Healthy")
                    for n in self.server.get("/v1/nodes"))
 
     def is_deployed(self, name):
