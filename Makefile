@@ -398,7 +398,7 @@ fuzz: fuzz-build ## run every fuzzer: make fuzz SECONDS_EACH=20 SEED=1
 	@$(PYTHON) test/fuzz/run.py --build build/fuzz --seconds $(or $(SECONDS_EACH),20) $(if $(SEED),--seed $(SEED))
 bench-programs: $(BENCH) $(B)/test/bench_work $(B)/test/tool_metered
 .PHONY: bench-programs
-bench: deps-bench ## measure, side by side with the disk, nginx, etcd, NOMAD=PATH and TRAEFIK=PATH: make bench ONLY=log,http
+bench: deps-bench ## measure, side by side with the disk, nginx, etcd, NOMAD=PATH, COMPOSE=PATH and TRAEFIK=PATH: make bench ONLY=log,http
 	+@$(SUBMAKE) all bench-programs
 	@$(PYTHON) test/bench/bench.py --build build $(if $(ONLY),--only $(ONLY))
 run: deps ## start a small Mesos cluster and a scheduler, and run docs/examples/hello.json
@@ -460,7 +460,7 @@ PKGS_TEST += python3-django python3-gunicorn python3-rq python3-whitenoise dbus
 PKGS_TEST += mariadb-client mariadb-server-core postgresql python3-psycopg2 restic
 PKGS_TEST += attr btrfs-progs lego pebble rclone xfsprogs
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
-PKGS_BENCH := $(PKGS_TEST) etcd-server dnsperf valgrind
+PKGS_BENCH := $(PKGS_TEST) etcd-server dnsperf valgrind python3-yaml
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless
 install_missing = sh admin/packaging/install-packages $(1)
 deps: ## install missing Debian packages (build)

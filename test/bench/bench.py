@@ -15,6 +15,7 @@ import group_addresses  # noqa: E402
 import group_aurora  # noqa: E402
 import group_configs  # noqa: E402
 import group_core  # noqa: E402
+import group_deploy  # noqa: E402
 import group_destroy  # noqa: E402
 import group_dns  # noqa: E402
 import group_edge  # noqa: E402
@@ -51,12 +52,13 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads,
           "offsite": group_offsite.run, "server": group_server.run, "usage": group_usage.run,
           "output": group_output.run, "transfer": group_transfer.run, "waits": group_waits.run, "work": group_work.run,
-          "wide": group_wide.run}
+          "wide": group_wide.run, "deploy": group_deploy.run}
 PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
 WITH_BASELINE = {"configs", "spread", "launch", "start", "release", "next", "many", "update", "waits"}
 GROUP_S = 3600 if {"AURORA_JMH", "MESOS_BIN"} & set(os.environ) else 720  # no group takes longer, whatever hangs
 # `work` may get little CPU time, and limits its virtual time instead. `wide` first makes 6,000 releases.
-OWN_LIMIT_S = {"work": 0, "wide": 2400}
+# `deploy` waits for default watches.
+OWN_LIMIT_S = {"work": 0, "wide": 2400, "deploy": 1800}
 
 
 def on_alarm(*_):
