@@ -12,8 +12,8 @@ enum path_terms {
     PATHS_START_EMPTY, /* what PATHS_NEW_CONFIG refuses only gets a warning */
 };
 
-/* An empty directory refuses nothing, and only its agent can tell. So one of these two precedes the check of a file. The
- * request need not be valid. This one returns what is still awaited, without a period; unset: nothing. */
+/* An empty directory refuses nothing, and only its agent can tell. So one of these two precedes the check of a file.
+ * The request need not be valid. This one returns what is still awaited, without a period; unset: nothing. */
 struct str kept_paths_awaited(struct sched *s, const struct api_deploy_request *request, int64_t since_ms);
 /* False if the call must wait: core/sched/parked_calls.h. */
 bool kept_paths_are_known(struct command *c, const struct api_deploy_request *request);

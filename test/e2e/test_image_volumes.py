@@ -133,7 +133,8 @@ class AgentTest(AgentCase):
 
     def test_a_new_volume_is_empty_although_it_gets_another_volume_of_the_image(self):
         image = ENGINE.add_image("localhost/initdb:1", cmd=["/bin/sh"], settings=("VOLUME /srv-beside",))
-        like_initdb = '[ -e /srv/rows ] || [ ! "$(ls -A /srv)" ] || exit 3; echo start | tee -a /srv/rows /srv-beside/log'
+        like_initdb = ('[ -e /srv/rows ] || [ ! "$(ls -A /srv)" ] || exit 3; '
+                       'echo start | tee -a /srv/rows /srv-beside/log')
         self.start()
         self.run_unnamed("db", image, like_initdb, mount="/srv")
         log = self.files("db") / ".aurora-rescued/srv-beside/log"

@@ -62,7 +62,8 @@ class NamesTest(AgentCase):
         self.aurora("job run @db", unnamed | {"data": named})
         self.shell("echo photo >/html/uploads/photo")
         self.aurora("job run @db", service(BLOG, docker=blog("2"), data=named))
-        self.assertEqual(self.shell("until cat /html/index; do sleep 0.1; done; echo; ls /html/uploads"), ["2", "photo"])
+        self.assertEqual(self.shell("until cat /html/index; do sleep 0.1; done; echo; ls /html/uploads"),
+                         ["2", "photo"])
 
         # The same image does not make the line optional.
         self.assertIn("scratch: [/html]", self.aurora("job run @db", unnamed | {"docker": blog("2")}, status=10))

@@ -242,7 +242,7 @@ static void a_fix_waits_behind_a_stuck_release_until_that_is_aborted(void **stat
     await_success(shop, fix);
 }
 
-/* Returns the restore, which has found the database without a task, and waits for a revert that changes the database. */
+/* Returns the restore, which has found the database without a task, and waits for a revert that changes it. */
 static struct model_transfer *restore_during_revert(struct shop *shop, const char *stop)
 {
     struct model *m = shop->m;

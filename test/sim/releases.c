@@ -6,8 +6,8 @@
  *   once       no migration or smoke test of a file runs twice, so no rollback or revert runs one
  *   overlap    two migrations never run at the same time
  *   order      a service starts only after its migration has succeeded, and a smoke test after all services
- *   watch      a batch job starts only when the new versions before it have lasted their watch, and an old web task stops
- *              only when a new one has
+ *   watch      a batch job starts only when the new versions before it have lasted their watch, and an old web task
+ *              stops only when a new one has
  *   prompt     without a disturbance, the smoke test follows the services within one watch
  *   available  the web service, which has surge, always has all its instances, also if its extras crash
  *   migration  a drain stops neither a running migration nor its database

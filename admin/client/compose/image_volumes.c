@@ -1,5 +1,5 @@
-/* The VOLUMEs of well-known images, and the anonymous volumes of a service. A job with `data` must name each: in a mount
- * if its files matter, and else in `data.scratch`. */
+/* The VOLUMEs of well-known images, and the anonymous volumes of a service. A job with `data` must name each: in a
+ * mount if its files matter, and else in `data.scratch`. */
 #include "admin/client/compose/mounts.h"
 #include "core/base/limits.h"
 #include "core/launch/sandbox.h"

@@ -1,5 +1,5 @@
-/* Asks an agent whether a directory has files. A short Mesos task searches it, and what the image's filling has put there
- * does not count. No answer is stored, and each is forgotten after FILE_SEARCH_KEPT_MS. */
+/* Asks an agent whether a directory has files. A short Mesos task searches it, and what the image's filling has put
+ * there does not count. No answer is stored, and each is forgotten after FILE_SEARCH_KEPT_MS. */
 #ifndef AURORA_CORE_PLACEMENT_VOLUMES_FILE_SEARCHES_H
 #define AURORA_CORE_PLACEMENT_VOLUMES_FILE_SEARCHES_H
 

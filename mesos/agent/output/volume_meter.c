@@ -48,7 +48,7 @@ static void list_empty(const char *volume, struct buf *out)
     if (list) closedir(list);
 }
 
-/* The lists of 0.11.0, and the files that image_volumes.sh has set aside under NAME.TIME, are at no path of an image. */
+/* The lists of 0.11.0, and files that image_volumes.sh has set aside under NAME.TIME, are at no path of an image. */
 static bool is_set_aside(const char *name)
 {
     enum { TIME_DIGITS = 19 };

@@ -5,8 +5,8 @@
  *     1 wiki.db                    a weight, and a pattern of the shell for files below it
  *     3 attachments/upload[0-9]*
  *
- * A database numbers its files anew in a load, so a pattern stands for all names that differ only from their first digit
- * up to their extension. The weight is their number, up to 3, which a large file has by itself. */
+ * A database numbers its files anew in a load, so a pattern stands for all names that differ only from their first
+ * digit up to their extension. The weight is their number, up to 3, which a large file has by itself. */
 #ifndef AURORA_MESOS_AGENT_TRANSFER_CENSUS_H
 #define AURORA_MESOS_AGENT_TRANSFER_CENSUS_H
 

@@ -9,7 +9,7 @@ static int32_t chosen_size(struct sched *s, const struct api_job_key *applicatio
 
     const struct api_stored_application *app = application_find(s, application);
     const struct api_release_request *file = app ? request_find(s, application, application_present(s, app)) : NULL;
-    const struct api_deploy_request *released = request_job(file, job);
+    const struct api_deploy_request *released = file ? request_job(file, job) : NULL;
     if (!released || !r->instances || r->per_agent) return SIZE_NOT_CHOSEN;
     return file->keep_instances || released->description->instance_count != r->instances ? r->instances
                                                                                          : SIZE_NOT_CHOSEN;

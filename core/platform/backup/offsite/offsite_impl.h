@@ -214,7 +214,7 @@ void offsite_start_backup(struct sched *s, struct lane *lane, struct item *it);
 
 /* A scheduled backup of this job's volume has been saved. The directories of its environment must follow. */
 void offsite_note_rows_copied(struct sched *s, const struct api_job_key *job);
-/* When the directory may follow, or NEVER. Of those that may now, the one with the oldest copy has the earliest time. */
+/* When the directory may follow, or NEVER. Of those that may now, the one with the oldest copy is the earliest. */
 int64_t offsite_follow_due_ms(struct sched *s, struct item *it);
 /* Makes LANE_FOLLOWER rest for the time that its backup has taken so far. */
 void offsite_rest_follower(struct sched *s);
