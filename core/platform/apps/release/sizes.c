@@ -18,9 +18,16 @@ static int32_t chosen_size(struct sched *s, const struct api_job_key *applicatio
 void sizes_note_choice(struct sched *s, const struct api_release *r, const struct api_release_request *request,
                        const struct api_job_key *job)
 {
-    if (!job_is_live(s, job)) return;
+    const struct api_job_record *record = record_load(s, job, &s->step.scratch);
+
+    /* The release starts the job again, so the size that it gives the job must not pass for a choice. */
+    if (!job_is_live(s, job)) {
+        if (!record->chosen_instances) record_size_chosen(s, job, SIZE_NOT_CHOSEN);
+        return;
+    }
+
     bool is_kept = request->keep_instances && !r->reverts_to;
-    int32_t present = record_load(s, job, &s->step.scratch)->instances;
+    int32_t present = record->instances;
     record_size_chosen(s, job, is_kept && present ? present : chosen_size(s, r->application, job));
 }
 
