@@ -170,6 +170,7 @@ struct execution {
     int64_t wait_since_ms;           /* on the monotonic clock */
     struct waits waits;
     int64_t idle_since_ms; /* since when all waits are blocked or paused, on the monotonic clock; 0: they are not */
+    int64_t busy_since_ms; /* the same for the opposite; a short while of that does not end the idle time */
 };
 
 static inline enum direction execution_direction(const struct execution *x)

@@ -11,6 +11,7 @@
 enum {
     ABSENCE_MS = 20 * 1000, /* after which an instance with data that has no agent is taken to need a person */
     IDLE_MS = 10 * 1000,    /* for which a release must be blocked or paused before a later one replaces it */
+    DOUBT_MS = 2 * 1000,    /* for which the start or the exit of a crashing task may make a blocked job seem free */
 };
 
 /* ---------------- one job ---------------- */
@@ -123,13 +124,13 @@ static enum step_result give_way(struct sched *s, struct execution *x, int32_t f
 enum step_result execution_review_waits(struct sched *s, struct execution *x)
 {
     assert(x->waits.idle <= x->waits.all);
-    if (!x->waits.all || x->waits.idle < x->waits.all)
-        x->idle_since_ms = 0;
-    else if (!x->idle_since_ms)
-        x->idle_since_ms = s->mono_ms;
+    bool is_idle_now = x->waits.all && x->waits.idle == x->waits.all;
+    if (is_idle_now || !x->busy_since_ms) x->busy_since_ms = is_idle_now ? 0 : s->mono_ms;
+    if (is_idle_now && !x->idle_since_ms) x->idle_since_ms = s->mono_ms;
+    if (!is_idle_now && s->mono_ms - x->busy_since_ms >= DOUBT_MS) x->idle_since_ms = 0;
 
     /* A job that was blocked may go on by itself, and so does an update under a new leader. */
-    if (!x->idle_since_ms || s->mono_ms - x->idle_since_ms < IDLE_MS) {
+    if (!is_idle_now || s->mono_ms - x->idle_since_ms < IDLE_MS) {
         if (x->op.claim.state == LOCK_ABSENT || execution_has_begun(x)) (void)execution_has_lock(s, x);
         return STEP_WAITING;
     }
