@@ -59,7 +59,7 @@ struct file {
     int version, db_version; /* of a revert: those of its target */
     int broken_job;          /* 0: none */
     int n_launches[JOBS];
-    bool has_migrated, was_lost, is_revert;
+    bool has_migrated, was_lost, is_revert, was_passed;
 };
 
 struct totals {
@@ -143,6 +143,10 @@ static void judge_update_kill(struct run *r, const struct model_process *p)
 {
     int version = r->newest;
     if (p->job != WEB || r->has_met_other_work || r->files[version].is_revert || version_of(r, p) == version) return;
+
+    /* The drain of an earlier round may still be ending. */
+    const struct task *t = store_task(r->m->rig.mirror, p->task_id);
+    if (t && (t->is_extra || t->status == API_SCHEDULE_STATUS_DRAINING)) return;
     RULE(r, "watch", has_lasted_watch(r, WEB, version), "%s stops before file %d has lasted its watch", p->name.p,
          version);
 }
@@ -366,6 +370,12 @@ static void judge_release(struct run *r, int number)
         RULE(r, "ends", !f->broken_job && !f->was_lost, "%s", summary);
         r->current = number;
     }
+
+    /* A revert that a later release has passed is what that one would roll back to. */
+    if (f->is_revert && info->failure && info->failure->is_deployed) {
+        r->current = number;
+        r->files[number].was_passed = true;
+    }
     if (info->state == API_RELEASE_STATE_REPLACED) RULE(r, "queue", !f->n_launches[MIGRATE], "%s", summary);
     if (info->state != API_RELEASE_STATE_FAILED) return;
 
@@ -383,8 +393,17 @@ static void judge_release(struct run *r, int number)
     r->kept_db = number;
 }
 
+static bool is_updating(const struct run *r, struct str name)
+{
+    const struct job *j = store_job(r->m->rig.mirror, &(struct api_job_key){ STR("web"), STR("prod"), name });
+    return j && j->active_update;
+}
+
 static void judge_jobs(struct run *r)
 {
+    /* A way back that an aborted release has passed goes on by itself. */
+    for (int i = 0; i < 60 && (is_updating(r, STR("j3")) || is_updating(r, STR("j4"))); i++) pass(r, SECOND);
+
     const struct file *f = &r->files[r->current];
     EACH_PRESENT(r->m, p)
     {
@@ -404,7 +423,7 @@ static void judge_jobs(struct run *r)
         if (*r->m->why) return;
         pass(r, SECOND);
     }
-    if (count_serving(r, DB, f->db_version) && !*r->m->why)
+    if (count_serving(r, DB, f->db_version) && !f->was_passed && !*r->m->why)
         RULE(r, "queue", send_file(r, f)->origin == API_RELEASE_ORIGIN_UNCHANGED, "file %d is a change", f->version);
 }
 
@@ -481,6 +500,7 @@ struct team {
     bool is_zero[JOBS]; /* a user has scaled it to 0, and no file has been sent since */
     bool has_scaled;    /* a worker, in any round */
     bool is_disturbed;  /* in this round, a user has stopped instances or left some pending */
+    bool may_lack_db;   /* in this round, a user has interrupted work on the database */
 };
 
 static bool is_batch(int job)
@@ -529,7 +549,8 @@ static void on_team_launch(void *observer, struct model_process *p, const struct
         t->format = f->format;
         p->changes_ms += model_draw(t->m, SECOND, 6 * SECOND);
     } else if (!observe(t).jobs[DB].instances) {
-        RULE(t, "database", t->is_disturbed, "j%d of file %d starts without the database", p->job, version);
+        RULE(t, "database", t->is_disturbed || t->may_lack_db, "j%d of file %d starts without the database", p->job,
+             version);
         p->behavior = FAILS_AT_ONCE;
     }
 }
@@ -748,8 +769,13 @@ static void play_team_round(struct team *t)
     const struct job *web = store_job(m->rig.mirror, &web_key);
     if (restart_running(web) && before.jobs[WEB].instances) before.jobs[WEB].instances = (int)job_present(web);
 
+    /* A revert ends a restart of the database, and does not wait for the database unless it changes that. */
+    struct api_job_key db_key = { STR("web"), STR("prod"), STR("j1") };
+    bool is_db_restarting = restart_running(store_job(m->rig.mirror, &db_key));
+
     t->is_disturbed = false;
     bool is_revert = t->newest > 1 && !model_draw(m, 0, 2) && team_reverts(t);
+    t->may_lack_db = is_revert && is_db_restarting;
     if (!is_revert) {
         struct layout f = draw_file(t, t->newest + 1);
         send_layout(t, &f);
@@ -761,7 +787,12 @@ static void play_team_round(struct team *t)
     int choice = number > 1 ? model_draw(m, 0, 9) : 9;
     if (choice < 4) team_pass(t, model_draw(m, 0, 30 * SECOND));
     bool is_interrupted = choice < 3;
-    if (choice == 0) (void)model_call(m, "abortRelease", "{" APPLICATION "}");
+    if (choice == 0) {
+        /* Watches overlap, so an abort may stop the database while the next service replaces a task. */
+        const struct job *db = store_job(m->rig.mirror, &db_key);
+        t->may_lack_db |= db && db->active_update;
+        (void)model_call(m, "abortRelease", "{" APPLICATION "}");
+    }
     if (choice == 1 || choice == 2) (void)team_reverts(t);
     if (choice == 3) restart_or_drain(t);
 
@@ -784,12 +815,19 @@ static void play_team_round(struct team *t)
          * failed because a user had stopped the database. */
         struct layout restored = before;
         restored.jobs[DB] = observe(t).jobs[DB];
-        for (uint32_t i = 0; i < info->n_jobs && t->is_disturbed; i++) {
+        for (uint32_t i = 0; i < info->n_jobs; i++) {
             int job = (int)strtol(info->jobs[i].key->name.p + 1, NULL, 10);
-            if (info->jobs[i].state == API_RELEASE_JOB_STATE_FAILED) restored.jobs[job] = observe(t).jobs[job];
+
+            /* It also restores the instances that were pending. */
+            if (job != DB && info->jobs[i].previous_instances > restored.jobs[job].instances)
+                restored.jobs[job].instances = info->jobs[i].previous_instances;
+            if (t->is_disturbed && info->jobs[i].state == API_RELEASE_JOB_STATE_FAILED)
+                restored.jobs[job] = observe(t).jobs[job];
         }
         if (info->state == API_RELEASE_STATE_ROLLING_BACK) fits = cpus_of_services(&restored) <= ALL_CPUS;
-        RULE(t, "room", !fits, "%s %s", info->summary.p, info->waiting_for.p);
+
+        /* A service that has failed without the database gets its second attempt last, and keeps its room so long. */
+        RULE(t, "room", !fits || t->may_lack_db, "%s %s", info->summary.p, info->waiting_for.p);
         RULE(t, "limit", info->reverts_to || info->failure || !is_batch(without_room), "%s %s", info->summary.p,
              info->waiting_for.p);
         if (!*m->why) send_corrected_file(t);
@@ -798,6 +836,15 @@ static void play_team_round(struct team *t)
     }
 
     bool db_may_fail = info->reverts_to && t->files[f->jobs[DB].version].format < t->format;
+
+    /* A revert knows two versions of the database: its own, and the one that it has found. Here neither starts. */
+    if (db_may_fail && t->newest > number && t->files[number].broken_job == DB && !observe(t).jobs[DB].instances) {
+        RULE(t, "data", !has_succeeded, "%s", info->summary.p);
+        send_corrected_file(t);
+        judge_services(t, &t->files[t->newest], false);
+        return;
+    }
+
     if (fits && !f->broken_job && !db_may_fail && !is_interrupted && !t->is_disturbed)
         RULE(t, "room", has_succeeded, "%s", info->summary.p);
 
@@ -1023,6 +1070,10 @@ static void an_application_is_released_as_one(void **state)
     static const uint64_t once_failed[] = { 920620,   950287,   127000123, 14000063, 14000066, 14000129, 14001684,
                                             15000190, 15001000, 16001183,  16001407, 17000153, 17000755 };
     seeds_run_list(run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
+
+    /* A task crashes beside one that lacks room; a revert ends a release that has started a job of size 0. */
+    static const uint64_t on_full_agents[] = { 700130, 700241, 700328 };
+    seeds_run_list(run_seed, &t, on_full_agents, sizeof(on_full_agents) / sizeof(*on_full_agents));
 }
 
 static void any_two_operations_may_meet(void **state)
