@@ -73,6 +73,11 @@ class Failures(unittest.TestCase):
             self.assertTrue(is_excused(revert, *releases, *later), later)
             self.assertFalse(is_excused(did(Kind.REVERT, 100, 101, FAILED), *releases, *later), later)
 
+        repeated = did(Kind.RELEASE, 20, 30)
+        repeated.code = releases[1].code
+        self.assertTrue(is_excused(revert, *releases, repeated))
+        self.assertFalse(is_excused(revert, *releases, did(Kind.REVERT, 19, 20), repeated))
+
         revert.target = 1
         self.assertFalse(is_excused(revert, *releases, did(Kind.RELEASE, 90, 150)))
 

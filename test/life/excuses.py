@@ -45,20 +45,23 @@ def shares_a_planted_fault(a: Action, run: Run, actions: list[Action]) -> bool:
 
 
 def has_nothing_to_undo(a: Action, run: Run, history: list[Action]) -> bool:
-    """Without --to, a revert is refused unless the newest release has succeeded, is no revert, and is not the first."""
+    """Without --to, a revert undoes only a newest release that has succeeded with another file than the one before."""
     if a.kind != Kind.REVERT or a.target or run.status != REFUSED:
         return False
 
     releases: set[int] = set()  # the codes of those that the application has had
-    is_undoable = False
+    is_undoable, present = False, 0
     for other, earlier in runs_of(history, Kind.RELEASE, Kind.REVERT, Kind.DESTRUCTION):
         if earlier.began >= run.began or earlier.status == REFUSED:
             continue
         if earlier.ended > run.began:
             return True
 
-        is_undoable = other.kind == Kind.RELEASE and earlier.status == 0
-        if is_undoable:
+        is_released = other.kind == Kind.RELEASE and earlier.status == 0
+        is_undoable = is_released and other.code != present
+        if earlier.status == 0:
+            present = other.code
+        if is_released:
             releases.add(other.code)
         if other.kind == Kind.DESTRUCTION:
             releases.clear()
