@@ -139,7 +139,8 @@ class AgentTest(AgentCase):
         self.run_unnamed("db", image, like_initdb, mount="/srv")
         log = self.files("db") / ".aurora-rescued/srv-beside/log"
         self.wait(log.exists, "the VOLUME is on the volume")
-        self.wait(lambda: "log" not in self.aurora("task exec @db/0 -- find /srv"), "the mount does not show it")
+        container = ENGINE.run("ps", "--quiet", "--latest").strip()
+        self.wait(lambda: "log" not in ENGINE.run("exec", container, "find", "/srv"), "the mount does not show it")
         self.aurora("job restart @db")
         self.wait(lambda: log.read_text() == "start\n" * 2, "the second start")
         self.assertEqual(self.c.tasks(jobName="db", statuses=["FAILED"]), [])

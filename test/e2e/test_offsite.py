@@ -239,7 +239,7 @@ class DirectoriesTest(MountingCase):
 class GuideTest(MountingCase):
     def test_the_guide(self):
         self.start()
-        files = ["restic.env.example", "diary.yaml"]
+        files = ["restic.env.example", "diary.yaml", "excerpt.yaml"]
         for where, block in test_docs.steps("docs/offsite.md"):
             if not where:
                 Path(self.c.dir, files.pop(0)).write_text(block)
