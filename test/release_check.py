@@ -20,8 +20,9 @@ from pathlib import Path
 PYTHON = "/usr/bin/python3"
 RECORDS = Path("build/release-check")
 WALK_SEED, WALK_ROUNDS = 1018, 5  # these rounds have each kind of fault, and the changes of mounts, routes and tags
-LOCAL_MODULES = ["test_dump_presets", "test_dump_rehearsals", "test_image_volumes", "test_setup_restore",
-                 "test_app_images", "test_offsite", "test_failover", "test_stored_secrets", "test_closed_environments"]
+# The longest come first, so that a run with steps side by side does not end with one of them alone.
+LOCAL_MODULES = ["test_closed_environments", "test_image_volumes", "test_dump_rehearsals", "test_setup_restore",
+                 "test_app_images", "test_dump_presets", "test_offsite", "test_failover", "test_stored_secrets"]
 CLUSTER_CASES = ",".join(f"test_setup_machines.LifeTest.test_{name}" for name in (
     "1_the_last_release_runs_a_shop", "2_an_interrupted_upgrade_completes", "2_the_way_back_restarts_no_task",
     "6_a_lost_server_is_replaced_under_a_new_name", "9_the_agent_with_the_data_is_removed"))
