@@ -825,9 +825,7 @@ static void play_team_round(struct team *t)
                 restored.jobs[job] = observe(t).jobs[job];
         }
         if (info->state == API_RELEASE_STATE_ROLLING_BACK) fits = cpus_of_services(&restored) <= ALL_CPUS;
-
-        /* A service that has failed without the database gets its second attempt last, and keeps its room so long. */
-        RULE(t, "room", !fits || t->may_lack_db, "%s %s", info->summary.p, info->waiting_for.p);
+        RULE(t, "room", !fits, "%s %s", info->summary.p, info->waiting_for.p);
         RULE(t, "limit", info->reverts_to || info->failure || !is_batch(without_room), "%s %s", info->summary.p,
              info->waiting_for.p);
         if (!*m->why) send_corrected_file(t);
@@ -836,15 +834,6 @@ static void play_team_round(struct team *t)
     }
 
     bool db_may_fail = info->reverts_to && t->files[f->jobs[DB].version].format < t->format;
-
-    /* A revert knows two versions of the database: its own, and the one that it has found. Here neither starts. */
-    if (db_may_fail && t->newest > number && t->files[number].broken_job == DB && !observe(t).jobs[DB].instances) {
-        RULE(t, "data", !has_succeeded, "%s", info->summary.p);
-        send_corrected_file(t);
-        judge_services(t, &t->files[t->newest], false);
-        return;
-    }
-
     if (fits && !f->broken_job && !db_may_fail && !is_interrupted && !t->is_disturbed)
         RULE(t, "room", has_succeeded, "%s", info->summary.p);
 
